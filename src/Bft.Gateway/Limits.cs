@@ -27,6 +27,8 @@ internal sealed record Limits
     /// <summary>The recent messages of all topics, from which event streams that keep up are served.</summary>
     public const int RecentBytes = 32 * MiB;
 
+    public const int UsualIndexBytes = 256 * MiB;
+
     /// <summary>What a message counts for beside its content.</summary>
     public const int MessageOverhead = 256;
 
@@ -96,7 +98,7 @@ internal sealed record Limits
     public long CachedBytes { get; init; } = 32 * MiB;
 
     /// <summary>The positions of the messages in all AMQP queues.</summary>
-    public long IndexBytes { get; init; } = 256 * MiB;
+    public long IndexBytes { get; init; } = UsualIndexBytes;
 
     /// <summary>All AMQP exchanges, queues and bindings.</summary>
     public long DeclaredBytes { get; init; } = 128 * MiB;

@@ -28,7 +28,7 @@ internal sealed class AmqpBroker
         Gauge("bft_gateway_amqp_queues", _ => 1, "AMQP queues.");
         Gauge("bft_gateway_amqp_consumers", queue => queue.Consumers.All.Count, "The consumers of all AMQP queues.");
         Gauge("bft_gateway_amqp_ready_messages", queue => queue.Store.Ready, "Messages that wait in AMQP queues.");
-        Gauge("bft_gateway_amqp_unacked_messages", queue => queue.Store.Taken, "Messages that AMQP consumers have not settled.");
+        Gauge("bft_gateway_amqp_unacked_messages", queue => queue.Unacked, "Messages that AMQP consumers have not settled.");
         hub.Monitoring.Gauge(
             "bft_gateway_amqp_index_used_ratio", () => Budget.Fill, "How full the queues are. Publishers wait from 0.8 on.");
 
@@ -124,11 +124,11 @@ internal sealed class AmqpBroker
         await Hub.StateLock.WaitUntilAsync(_left, () => Clients.Count == 0, over.Token).WaitAsync(StopWait, over.Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // A rejected message whose content is still being fetched would be saved in its old queue.
+        // The waiting dead letters of a transient queue would be lost.
         Task forwarded = Task.WhenAll(
             _feeds.Select(feed => Hub.StateLock.WaitUntilAsync(feed.Progress, () => feed.Host.WaitingLetters == 0, over.Token)));
         await GatewayRun.WaitWhileFallingAsync(
-            forwarded, () => Hub.StateLock.Locked(() => _feeds.Sum(feed => feed.Host.WaitingLetters)));
+            forwarded, () => Hub.StateLock.Locked(() => (int)_feeds.Sum(feed => feed.Host.WaitingLetters)));
         using (Hub.StateLock.Enter())
         {
             Array.ForEach(Clients.Count == 0 ? _feeds : [], feed => feed.Host.OnStopped());

@@ -207,4 +207,7 @@ internal static partial class GatewayLog
     [LoggerMessage(759, LogLevel.Warning,
         "The topic {Topic} holds sessions, cursors and retained messages, which only a gateway with --standby serves.")]
     public static partial void TopicStateIgnored(this ILogger log, string topic);
+
+    [LoggerMessage(760, LogLevel.Warning, "The argument {Argument} has no effect at this gateway. It was first given for queue {Queue}.")]
+    public static partial void ArgumentIgnored(this ILogger log, string argument, string queue);
 }

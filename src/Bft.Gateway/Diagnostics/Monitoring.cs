@@ -19,6 +19,7 @@ internal sealed class Monitoring : IDisposable
     private readonly Lines _failures = new("reading from the witnesses");
     private readonly Lines _heldLetters = new("waiting dead letters");
     private readonly ConcurrentDictionary<string, Func<double>> _gauges = new(StringComparer.Ordinal); // bound: the metrics
+    private readonly ConcurrentDictionary<string, bool> _ignoredArguments = new(StringComparer.Ordinal); // bound: the known ones
     private long _skipped;
     private long _published;
     private long _delivered;
@@ -118,6 +119,15 @@ internal sealed class Monitoring : IDisposable
 
     public void OnLettersHeld(Topic topic, string queue, string target) =>
         Within(_heldLetters)?.LettersHeld(queue, topic.Name, target);
+
+    /// <summary>Logs each argument only for its first queue, because programs give it to all of theirs.</summary>
+    public void OnIgnoredArguments(string queue, IEnumerable<string> arguments)
+    {
+        foreach (string argument in arguments.Where(argument => _ignoredArguments.TryAdd(argument, true)))
+        {
+            Log.ArgumentIgnored(argument, queue);
+        }
+    }
 
     public void OnBlocked(string client, string reason) => Within(_refusals)?.Blocked(client, reason);
 

@@ -114,7 +114,6 @@ public sealed class BadInputTests(GatewayCluster cluster)
             }
 
             Content letter = deaths.ApplyTo(new("", "", properties, default) { Copies = Content.CopiesIn(properties.Headers) });
-            Assert.Empty(DeathHistory.QueuesPassed(letter));
             Assert.Equal(properties.Priority, BasicProperties.Parse(letter.Properties.Bytes).Priority);
         }
 

@@ -16,11 +16,11 @@ public sealed class DeadLetterStormTests
 
     private long Omitted => DroppedFor("dead-letter-copies");
 
-    /// <summary>Up to five queues, these are all paths through the circle, as in RabbitMQ.</summary>
+    /// <summary>Up to eight queues, these are all paths through the circle, as in RabbitMQ.</summary>
     [Theory]
     [InlineData(2, 1 + 1, 0)]
     [InlineData(5, 1 + 4 + 12 + 24 + 24, 0)]
-    [InlineData(10, 1 + 9 + 72, 72 * 7)]
+    [InlineData(10, 1 + 9 + 72 + 504 + 3024, 3024 * 5)]
     [InlineData(200, 1 + 199, 199 * 198)]
     public void A_circle_ends_and_counts_the_copies_that_it_leaves_out(int queues, int deaths, int omitted)
     {
@@ -36,6 +36,7 @@ public sealed class DeadLetterStormTests
     [Fact]
     public void Restarts_do_not_let_a_circle_begin_again()
     {
+        _simulated = Start(new Limits { DeadLetterCopies = 100 });
         Declare("x", 10, To("x"), KeepsForASecond);
         Bind("x", _simulated.Declare("log"));
         Publish("x0", 1);
@@ -125,7 +126,7 @@ public sealed class DeadLetterStormTests
         Declare("x", 10, To("x"), KeepsForASecond);
         Publish("x0", 50);
 
-        for (int second = 0; second < 4; second++)
+        for (int second = 0; second < 10; second++)
         {
             PassASecond();
             Assert.False(Host.Room.IsNearlyFull);
@@ -142,7 +143,7 @@ public sealed class DeadLetterStormTests
     {
         MessageQueue[] targets = Overfill(indexBytes);
         Assert.Equal(["delay"], _simulated.Held);
-        Assert.InRange(Host.Budget.IndexBytes, 0, 120_000);
+        Assert.InRange(targets.Sum(target => target.Store.Ready), Page.MessagesMax, Page.MessagesMax + targets.Length);
 
         for (int round = 0; round < Delayed; round++)
         {
@@ -157,7 +158,7 @@ public sealed class DeadLetterStormTests
     {
         MessageQueue[] targets = Overfill();
         MessageQueue delay = Host.Topology.FindQueue("delay")!;
-        long held = delay.Store.Taken;
+        long held = delay.Unacked;
 
         Assert.True(delay.TryPeek(out QueuedMessage? head));
         Assert.Null(head);
@@ -175,7 +176,7 @@ public sealed class DeadLetterStormTests
         MessageQueue delay = Host.Topology.FindQueue("delay")!;
         Host.Budget.SavedBytesMax = 1;
         _simulated.Commit();
-        long owed = delay.Store.Taken + ReadyIn("x0");
+        long owed = delay.Unacked + ReadyIn("x0");
 
         Host.Topology.Delete(delay);
         _simulated.SettleAndCommit();
@@ -212,7 +213,7 @@ public sealed class DeadLetterStormTests
         }
 
         _simulated.Commit();
-        Assert.InRange(Host.Budget.Fill, 1.1, fillMax);
+        Assert.InRange(Host.Budget.Fill, 1, fillMax);
         taken.ForEach(letter => dead.Settle(letter, Settlement.Requeue));
         Assert.Equal((9000, 0, 0), (Drain(dead), Host.WaitingLetters, DroppedFor("")));
     }
@@ -238,14 +239,15 @@ public sealed class DeadLetterStormTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Rejections_that_wait_for_room_stop_the_deliveries_until_there_is_some(bool consumes)
+    public void Rejections_that_wait_for_room_take_little_of_it_and_do_not_stop_the_deliveries(bool consumes)
     {
         const int Jobs = 8000;
         _simulated = Start(new Limits { IndexBytes = 100_000 });
         (MessageQueue work, MessageQueue[] dead) = (Declare("work", 1, To("dead"))[0], Declare("dead", 2));
         Publish(work.Name, Jobs);
         RejectAll();
-        Assert.InRange(Host.Budget.Fill, 3, 3.5);
+        Assert.Equal(0, work.Store.Ready);
+        Assert.InRange(Host.Budget.Fill, 1, 2);
 
         long letters = 0;
         for (; dead[0].Store.Ready > 0; RejectAll())
@@ -279,6 +281,22 @@ public sealed class DeadLetterStormTests
                 channel.Close();
             }
         }
+    }
+
+    [Fact]
+    public void A_message_that_a_client_publishes_again_with_its_history_is_in_no_circle()
+    {
+        Declare("work", 1);
+        Declare("second", 1, To("work"), KeepsNone);
+        _simulated.Declare("first", To("second"), KeepsNone);
+        Publish("first", 1);
+        MessageQueue work = Host.Topology.FindQueue("work0")!;
+
+        _simulated.Publish(new Content("", "first", Peek(work)!.Content!.Properties, new byte[1]));
+        _simulated.RouteAll();
+        _simulated.Settle();
+
+        Assert.Equal((2, 0), (work.Store.Ready, DroppedFor("")));
     }
 
     [Fact]

@@ -42,11 +42,34 @@ public sealed class DeletedQueueTests
     {
         DeleteWithWaitingLetters();
         MessageQueue hidden = Assert.Single(Host.Topology.DeletedQueues);
-        hidden.DeadLetters.Waiting.ToList().ForEach(letter => hidden.OnFetched(letter, content: null));
+        hidden.DeadLetters.Store.Waiting.ToList().ForEach(letter => hidden.OnFetched(letter, content: null));
 
         Restart(isClean: false);
+        _simulated.Settle();
 
         Assert.Equal(Rejected + Expired, Assert.Single(_simulated.Dropped!).Value);
+        AssertNothingRemains();
+    }
+
+    /// <summary>Release 0.3.0 saved them as the messages of a queue, with their causes as priorities.</summary>
+    [Fact]
+    public void The_letters_of_a_queue_that_an_older_release_has_deleted_keep_their_causes()
+    {
+        _simulated.Declare("dead");
+        MessageQueue work = _simulated.Declare(
+            "work", ("x-dead-letter-exchange", FieldValue.Of("")), ("x-dead-letter-routing-key", FieldValue.Of("dead")));
+        _simulated.Fill(work.Name, 1);
+        QueuedMessage message = work.Store.Peek()!;
+        work.Store.Add(new(message.Stream, message.Sequence, message.Index), priority: (int)DeathCause.TooLong);
+        Host.Saved.Declare(SavedKind.Queue, work.Number, null);
+        Host.Saved.Declare(SavedKind.DeletedQueue, work.Number, writer => SavedTopology.Write(writer, work));
+
+        Restart(isClean: true);
+        _simulated.Settle();
+
+        Assert.Equal(
+            [DeathCause.TooLong, DeathCause.Rejected],
+            Host.Topology.FindQueue("dead")!.Store.Waiting.Select(letter => letter.Deaths!.Deaths[0].Cause));
         AssertNothingRemains();
     }
 

@@ -10,9 +10,9 @@ public sealed class QueueExpiryTests
     private VirtualHost Host => _simulated.Host;
 
     [Theory]
-    [InlineData(100, 1100, 1300)]
-    [InlineData(3000, 12_000, 13_000)]
-    public void A_queue_ends_beside_endless_requests_and_gets_one_extension_if_they_are_slow(int requestMs, int min, int max)
+    [InlineData(70, 1050, 1150)]
+    [InlineData(3000, 3000, 3500)]
+    public void A_queue_ends_beside_endless_requests_once_those_from_before_its_end_are_finished(int requestMs, int min, int max)
     {
         (MessageQueue queue, long start) = (Declare("q"), _simulated.Now);
         PendingRequests.Request request = Host.Pending.Begin(start);

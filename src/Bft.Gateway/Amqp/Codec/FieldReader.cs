@@ -88,8 +88,32 @@ internal struct FieldReader(ReadOnlyMemory<byte> bytes)
     }
 }
 
-/// <summary>The flags of a method, which share one byte.</summary>
+/// <summary>The flags of a method, which share one byte. A method names them by taking them apart.</summary>
 internal readonly record struct Bits(byte Value)
 {
     public bool this[int index] => (Value & (1 << index)) != 0;
+
+    public void Deconstruct(out bool first, out bool second)
+    {
+        first = this[0];
+        second = this[1];
+    }
+
+    public void Deconstruct(out bool first, out bool second, out bool third)
+    {
+        Deconstruct(out first, out second);
+        third = this[2];
+    }
+
+    public void Deconstruct(out bool first, out bool second, out bool third, out bool fourth)
+    {
+        Deconstruct(out first, out second, out third);
+        fourth = this[3];
+    }
+
+    public void Deconstruct(out bool first, out bool second, out bool third, out bool fourth, out bool fifth)
+    {
+        Deconstruct(out first, out second, out third, out fourth);
+        fifth = this[4];
+    }
 }

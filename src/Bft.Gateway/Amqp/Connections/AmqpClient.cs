@@ -112,12 +112,12 @@ internal sealed class AmqpClient
     }
 
     /// <summary>Keeps x-expires from deleting queues while the gateway makes this client wait.</summary>
-    public async Task WhilePendingAsync(Func<Task> wait)
+    public async Task WhilePendingAsync(Func<PendingRequests.Request, Task> wait)
     {
         PendingRequests.Request request = Hub.StateLock.Locked(() => Host.Pending.Begin(Host.Now));
         try
         {
-            await wait();
+            await wait(request);
         }
         finally
         {

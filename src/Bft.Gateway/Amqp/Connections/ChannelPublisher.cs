@@ -52,17 +52,17 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
             return new(SubmitWhenRoomAsync(message));
         }
 
-        Submit(message);
+        Submit(message, accepted: null);
         return ValueTask.CompletedTask;
     }
 
-    private Task SubmitWhenRoomAsync(OutgoingMessage message) => client.WhilePendingAsync(async () =>
+    private Task SubmitWhenRoomAsync(OutgoingMessage message) => client.WhilePendingAsync(async accepted =>
     {
         await client.Tracker.WhenRoomAsync();
-        Submit(message);
+        Submit(message, accepted);
     });
 
-    private void Submit(OutgoingMessage message)
+    private void Submit(OutgoingMessage message, PendingRequests.Request? accepted)
     {
         bool isReturned = message.Returnable is { } sent && client.Broker.Mapping.AsDelivered(sent) is var content
             && !client.Hub.StateLock.Locked(() => client.Host.Reaches(content));
@@ -74,7 +74,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
         message.Number = Confirms ? ++_lastNumber : 0;
         if (!isReturned || Confirms)
         {
-            client.Tracker.Add(message, isPublished: !isReturned);
+            client.Tracker.Add(message, isPublished: !isReturned, accepted);
         }
     }
 

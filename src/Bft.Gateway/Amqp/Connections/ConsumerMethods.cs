@@ -110,25 +110,28 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
     private void Consume(FieldReader arguments)
     {
         (_, string name) = (arguments.U16(), channel.QueueNamed(arguments.ShortText()));
-        (string tag, Bits bits, FieldTable table) = (arguments.ShortText(), arguments.Bits(), arguments.Table());
+        string tag = arguments.ShortText();
+        (_, bool isNoAck, bool isExclusive, bool isSilent) = arguments.Bits();
+        FieldTable table = arguments.Table();
+        client.Hub.Monitoring.OnIgnoredArguments(WireText.ToUnicode(name), QueueSettings.IgnoredIn(table));
         State.RequireFreeTag(tag = tag.Length > 0 ? tag : WireText.Random("amq.ctag-"));
         client.RequireRead(needsMessages: true);
         if (name == Topology.ReplyQueue)
         {
-            State.ConsumeReplies(tag, needsAck: !bits[1]);
+            State.ConsumeReplies(tag, needsAck: !isNoAck);
         }
         else
         {
             State.Consume(new QueueConsumer(State, channel.RequireQueue(name), tag)
             {
-                NeedsAck = !bits[1],
-                IsExclusive = bits[2],
+                NeedsAck = !isNoAck,
+                IsExclusive = isExclusive,
                 Priority = table["x-priority"] is not { } priority ? 0
                     : priority.Integer ?? throw AmqpException.Precondition("invalid arg 'x-priority': it must be an integer"),
             });
         }
 
-        if (!bits[3])
+        if (!isSilent)
         {
             channel.Send(Outbox.Begin(Method.BasicConsumeOk).ShortText(tag));
         }

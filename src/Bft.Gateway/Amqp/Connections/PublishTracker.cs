@@ -51,14 +51,17 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     }
 
     /// <summary>A message that is not published only keeps its place among the confirms.</summary>
-    public void Add(OutgoingMessage message, bool isPublished)
+    /// <param name="message">The message.</param>
+    /// <param name="isPublished">Whether it goes to the witnesses.</param>
+    /// <param name="accepted">When the gateway took it, if it has had to wait for room since.</param>
+    public void Add(OutgoingMessage message, bool isPublished, PendingRequests.Request? accepted)
     {
         _publishing ??= CancellationTokenSource.CreateLinkedTokenSource(Hub.Stopped);
         _pipeline ??= new(Hub, Hub.Writer.Prepare(client.Feed.Topic), OnCertified, OnFailed, _room, _publishing.Token);
         using (Hub.StateLock.Enter())
         {
             _progressAt = _unsettled == 0 ? Hub.Time.MonotonicMs : _progressAt;
-            _pending.Enqueue(client.Host.Pending.Begin(client.Host.Now));
+            _pending.Enqueue(accepted?.Share() ?? client.Host.Pending.Begin(client.Host.Now));
             Count(1);
             client.State.Settlements.OnPublished();
         }

@@ -11,11 +11,6 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
     public async Task OnMethodAsync(Method method, FieldReader arguments)
     {
         _ = arguments.U16();
-        if (method == Method.QueueDeclare)
-        {
-            await WhenLettersArrivedAsync(AmqpChannel.Strip(new FieldReader(arguments.Rest).ShortText()));
-        }
-
         Outcome outcome = default;
         client.Change(() => outcome = method switch
         {
@@ -47,7 +42,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         ? name
         : throw new AmqpException(ReplyCode.AccessRefused, $"{kind} name '{name}' contains reserved prefix 'amq.*'");
 
-    private Task WhenDurableAsync(Outcome outcome) => client.WhilePendingAsync(async () =>
+    private Task WhenDurableAsync(Outcome outcome) => client.WhilePendingAsync(async _ =>
     {
         // A declaration that changes nothing makes no commit, which would have noticed a takeover.
         await (outcome.IsPassive ? client.WhenCommittedAsync() : client.WhenSafeAsync());
@@ -57,25 +52,21 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         }
     });
 
-    private Task WhenLettersArrivedAsync(string queue)
-    {
-        Func<bool> haveArrived = client.Hub.StateLock.Locked(() => client.Host.LetterFetches.WatchFor(Topology.FindQueue(queue)));
-        return client.Hub.StateLock.WaitUntilAsync(client.Feed.Progress, haveArrived, client.Ended);
-    }
-
     private Exchange RequireExchange(string name) => Topology.FindExchange(name) ?? throw Topology.NotFound("exchange", name);
 
     private Outcome DeclareExchange(FieldReader arguments)
     {
-        (string name, string type, Bits bits, FieldTable table) =
-            (AmqpChannel.Strip(arguments.ShortText()), arguments.ShortText(), arguments.Bits(), arguments.Table());
-        if (bits[0])
+        string name = AmqpChannel.Strip(arguments.ShortText());
+        string type = arguments.ShortText();
+        (bool isPassive, bool isDurable, bool isAutoDelete, bool isInternal, bool isSilent) = arguments.Bits();
+        FieldTable table = arguments.Table();
+        if (isPassive)
         {
-            return new(Reply(Method.ExchangeDeclareOk), bits[4], IsDurable(RequireExchange(NotDefault(name))), IsPassive: true);
+            return new(Reply(Method.ExchangeDeclareOk), isSilent, IsDurable(RequireExchange(NotDefault(name))), IsPassive: true);
         }
 
         FieldValue? alternate = table["alternate-exchange"];
-        ExchangeSettings settings = new(ExchangeSettings.TypeOf(type), bits[1], bits[2], bits[3], alternate?.Text);
+        ExchangeSettings settings = new(ExchangeSettings.TypeOf(type), isDurable, isAutoDelete, isInternal, alternate?.Text);
         Exchange? existing = Topology.FindExchange(NotDefault(name));
         name = existing is null ? NotReserved("exchange", name) : name;
         if (alternate is not (null or { Text.Length: <= WireText.ShortLengthMax }))
@@ -89,23 +80,23 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
             Topology.Add(new Exchange(client.Host.Saved.NextNumber(), name, settings));
         }
 
-        return new(Reply(Method.ExchangeDeclareOk), bits[4], settings.IsDurable);
+        return new(Reply(Method.ExchangeDeclareOk), isSilent, settings.IsDurable);
     }
 
     private Outcome DeleteExchange(FieldReader arguments)
     {
-        (string name, Bits bits) =
-            (NotReserved("exchange", NotDefault(AmqpChannel.Strip(arguments.ShortText()))), arguments.Bits());
+        string name = NotReserved("exchange", NotDefault(AmqpChannel.Strip(arguments.ShortText())));
+        (bool ifUnused, bool isSilent) = arguments.Bits();
         client.RequireRead();
         Exchange? exchange = Topology.FindExchange(name);
         if (exchange is not null)
         {
-            Topology.Delete(bits[0] && exchange.Outgoing.Count > 0
+            Topology.Delete(ifUnused && exchange.Outgoing.Count > 0
                 ? throw AmqpException.Precondition($"{Topology.Describe("exchange", name)} in use")
                 : exchange);
         }
 
-        return new(Reply(Method.ExchangeDeleteOk), bits[1], IsDurable(exchange));
+        return new(Reply(Method.ExchangeDeleteOk), isSilent, IsDurable(exchange));
     }
 
     private Outcome Bind(Method method, FieldReader arguments)
@@ -146,29 +137,30 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
 
     private Outcome DeclareQueue(FieldReader arguments)
     {
-        (string name, Bits bits, FieldTable table) =
-            (AmqpChannel.Strip(arguments.ShortText()), arguments.Bits(), arguments.Table());
+        string name = AmqpChannel.Strip(arguments.ShortText());
+        (bool isPassive, bool isDurable, bool isExclusive, bool isAutoDelete, bool isSilent) = arguments.Bits();
+        FieldTable table = arguments.Table();
         if (name.StartsWith(Topology.ReplyQueue, StringComparison.Ordinal))
         {
             // Spring finds out in this way that direct reply-to exists, and a server whether its caller is still there.
             channel.LastQueue = name == Topology.ReplyQueue || Topology.FindQueue(name) is not null
                 ? name
                 : throw Topology.NotFound("queue", name);
-            return new(Reply(Method.QueueDeclareOk).ShortText(name).Count(0).Count(1), bits[4], IsDurable: false);
+            return new(Reply(Method.QueueDeclareOk).ShortText(name).Count(0).Count(1), isSilent, IsDurable: false);
         }
 
-        MessageQueue queue = bits[0]
+        MessageQueue queue = isPassive
             ? channel.RequireQueue(name)
-            : FindOrAdd(name, new QueueSettings(bits[1] && !bits[2], bits[3], table), isExclusive: bits[2]);
+            : FindOrAdd(name, new QueueSettings(isDurable && !isExclusive, isAutoDelete, table), isExclusive);
         channel.LastQueue = queue.Name;
         queue.OnUsed();
         client.Host.FireTimers();
         client.Host.Pump();
         return new(
             Reply(Method.QueueDeclareOk).ShortText(queue.Name).Count(queue.Store.Ready).Count(queue.Consumers.All.Count),
-            bits[4],
+            isSilent,
             queue.IsSaved,
-            IsPassive: bits[0],
+            isPassive,
             Declared: queue);
     }
 
@@ -191,6 +183,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         settings = new(settings.IsDurable, settings.IsAutoDelete, new(settings.Arguments.Bytes.ToArray()));
         MessageQueue queue = new(client.Host, client.Host.Saved.NextNumber(), name, settings, owner);
         Topology.Add(queue);
+        client.Hub.Monitoring.OnIgnoredArguments(WireText.ToUnicode(name), settings.Ignored);
         return queue;
     }
 
@@ -211,11 +204,12 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
 
     private Outcome DeleteQueue(FieldReader arguments)
     {
-        (string name, Bits bits) = (AmqpChannel.Strip(channel.QueueNamed(arguments.ShortText())), arguments.Bits());
+        string name = AmqpChannel.Strip(channel.QueueNamed(arguments.ShortText()));
+        (bool ifUnused, bool ifEmpty, bool isSilent) = arguments.Bits();
         client.RequireRead();
         MessageQueue? queue = Topology.FindQueue(name) is null ? null : channel.RequireQueue(name);
-        string? obstacle = bits[1] && queue is { Store.Ready: > 0 } or { DeadLetters.IsHeld: true } ? "not empty"
-            : bits[0] && queue?.Consumers.All.Count > 0 ? "in use"
+        string? obstacle = ifEmpty && queue is { Store.Ready: > 0 } or { DeadLetters.IsHeld: true } ? "not empty"
+            : ifUnused && queue?.Consumers.All.Count > 0 ? "in use"
             : null;
         FieldWriter reply = obstacle is null
             ? Reply(Method.QueueDeleteOk).Count(queue?.Store.Ready ?? 0)
@@ -225,7 +219,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
             Topology.Delete(queue);
         }
 
-        return new(reply, bits[2], IsDurable(queue));
+        return new(reply, isSilent, IsDurable(queue));
     }
 
     /// <param name="Reply">The answer.</param>

@@ -10,8 +10,6 @@ internal readonly record struct DeadLetterRoute(Content Letter, DeathHistory Dea
 /// </remarks>
 internal sealed class DeadLetterRouter(VirtualHost host, MessageQueue queue)
 {
-    /// <summary>A circle mostly repeats what its queues have had, so it may make a hundredth of the usual copies.</summary>
-    private const int CircleDivisor = 100;
     private const int HeaderBytesPerEffort = 32;
 
     private (DeathHistory? Before, DeathCause Cause, long Time, DeathHistory After)? _last;
@@ -29,7 +27,7 @@ internal sealed class DeadLetterRouter(VirtualHost host, MessageQueue queue)
             host.Topology.Route(exchange, letter, targets);
         }
 
-        HashSet<string> passed = DeathHistory.QueuesPassed(letter);
+        HashSet<string> passed = after.QueuesPassed();
         bool isCircle = targets.RemoveAll(target => passed.Contains(target.Name)) > 0;
         int branches = targets.Count(PassesOn), copies = cause == DeathCause.Rejected ? 1 : before?.Copies ?? 1, omitted = 0;
         if (branches > 1 && !MayMultiply(copies, branches, isCircle))
@@ -47,21 +45,11 @@ internal sealed class DeadLetterRouter(VirtualHost host, MessageQueue queue)
     }
 
     /// <summary>Tells whether a queue can make a dead letter of a dead letter without any consumer.</summary>
-    public static bool PassesOn(MessageQueue target) =>
+    private static bool PassesOn(MessageQueue target) =>
         target.Settings is { DeadLetterExchange: not null } settings
         && (settings.TimeToLiveMs ?? settings.LengthMax ?? settings.BytesMax) is not null;
 
-    private bool MayMultiply(long copies, int branches, bool isCircle)
-    {
-        QueueBudget budget = host.Budget;
-        if (!isCircle)
-        {
-            return copies == 1 || copies * branches <= budget.Limits.DeadLetterCopies;
-        }
-
-        // The queues of a circle cannot wait for room, because they would wait for each other.
-        return copies == 1
-            ? !host.Room.IsOverfull
-            : copies * branches <= budget.Limits.DeadLetterCopies / CircleDivisor && !host.Room.IsHalfFull;
-    }
+    /// <summary>A circle mostly repeats what its queues have had, so it must not take the room of the publishers.</summary>
+    private bool MayMultiply(long copies, int branches, bool isCircle) =>
+        (copies == 1 || copies * branches <= host.Budget.Limits.DeadLetterCopies) && !(isCircle && host.Room.IsHalfFull);
 }

@@ -2,46 +2,36 @@ namespace Bft.Gateway.Amqp;
 
 /// <summary>Takes the messages that one queue gives up to its dead-letter exchange.</summary>
 /// <remarks>
-/// Routing needs a message's content, so one may have to wait here for the witnesses. It stays in its queue's saved
-/// pages until the same commit has it in the next queue.
+/// A dead letter waits for its content, which routing needs, and for room. It waits in pages of its own, where it is no
+/// larger than its message was. So a queue can always give a message up, and no queue's deliveries depend on another queue.
 /// </remarks>
 internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 {
-    private const int WaitingMax = 16_384;
-    private const int CycleLengthMax = 32;
+    /// <summary>Names the pages of waiting dead letters in the saved state. No message has such a priority.</summary>
+    public const int Priority = 256;
+
     private const int ReportAgainMs = 60_000;
     private const int ReportOtherMs = 5000;
 
-    private readonly Queue<(QueuedMessage Message, DeathCause Cause)> _waiting = new(); // bound: QueueBudget.IndexBytes
     private readonly DeadLetterRouter _router = new(host, queue);
-    private MessageQueue? _heldFor;
     private (string? Target, long At) _reported;
 
-    public bool HasRoom => _waiting.Count < (host.Budget.IsIndexShort ? Page.MessagesMax : WaitingMax);
+    /// <summary>The waiting dead letters, in the order of their deaths.</summary>
+    public MessageStore Store { get; } = new(host, queue.Number, queue.IsSaved);
 
-    public bool IsEmpty => _waiting.Count == 0;
+    public bool IsEmpty => Store.Ready == 0;
 
     /// <summary>Whether the oldest waits for room in its targets.</summary>
-    public bool IsHeld => _heldFor is not null;
+    public bool IsHeld { get => field && !IsEmpty; private set; }
 
-    /// <summary>Whether the queue must deliver nothing, because there is no room for what its consumers may reject.</summary>
-    public bool StopsDeliveries => _waiting.Count >= Page.MessagesMax && host.Room.StopsRejections;
-
-    public IEnumerable<QueuedMessage> Waiting => _waiting.Select(letter => letter.Message);
-
+    /// <summary>Takes a message out of the queue.</summary>
     public void Add(QueuedMessage message, DeathCause cause, bool mayForward = true)
     {
         if (mayForward && queue.Settings.DeadLetterExchange is not null)
         {
-            queue.Store.SetState(message, MessageState.Taken);
-            _waiting.Enqueue((message, cause));
-            host.WaitingLetters++;
-            host.Schedule(queue);
-            return;
+            Keep(message, cause);
         }
-
-        queue.Store.SetState(message, MessageState.Gone);
-        if (cause == DeathCause.Expired)
+        else if (cause == DeathCause.Expired)
         {
             host.Events.OnExpired(queue);
         }
@@ -50,116 +40,69 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
             host.Events.OnDropped(
                 queue, 1, cause == DeathCause.TooLong ? "the queue is full" : "it has reached x-delivery-limit");
         }
+
+        queue.Store.SetState(message, MessageState.Gone);
     }
 
-    /// <summary>Forwards the oldest message. Returns false if there is none, or if it lacks its content or room.</summary>
+    /// <summary>Forwards the oldest dead letter. Returns false if there is none, or if it lacks its content or room.</summary>
     public bool Step()
     {
-        if (!_waiting.TryPeek(out (QueuedMessage Message, DeathCause Cause) next))
+        bool wasHeld = IsHeld;
+        IsHeld = false;
+        if (Store.Peek() is not { } letter)
         {
+            host.Topology.ForgetIfFinished(queue);
             return false;
         }
 
-        QueuedMessage message = next.Message;
-        if (message.State == MessageState.Gone || message.IsLost)
+        if (letter.IsLost)
         {
-            host.Events.OnLost(queue, RemoveOldest());
+            Store.SetState(letter, MessageState.Gone);
+            host.Events.OnLost(queue, 1);
             return true;
         }
 
-        if (message.Content is not { } content)
+        if (letter.Content is not { } content)
         {
-            host.LetterFetches.OnBegun(queue);
             host.RequestContents(queue);
             return false;
         }
 
-        return TryForward(message, _router.Route(message.Deaths, content.Original ?? content, next.Cause));
+        bool isForwarded = TryForward(letter, _router.Route(letter.Deaths, content.Original ?? content, letter.Cause));
+        if (isForwarded && (wasHeld || IsEmpty))
+        {
+            // Other queues may have waited for the same room or commit.
+            host.Scheduler.RetryNextHeld();
+        }
+
+        return isForwarded;
     }
 
     public void DropAll(string why)
     {
-        long count = 0;
-        while (!IsEmpty)
-        {
-            count += RemoveOldest();
-        }
-
-        host.Events.OnDropped(queue, count, why);
+        host.Events.OnDropped(queue, Store.Ready, why);
+        Store.Clear(includesTaken: true);
     }
 
-    /// <summary>Leaves the waiting letters of a queue that is being deleted to a hidden one, which ends with the last.</summary>
-    /// <remarks>A letter's priority there is its cause, so that the saved pages keep the cause over a restart.</remarks>
-    public void HandOver()
+    private void Keep(QueuedMessage message, DeathCause cause)
     {
-        MessageQueue? hidden = null;
-        while (_waiting.Count > 0)
+        QueuedMessage letter = new(message.Stream, message.Sequence, message.Index)
         {
-            (QueuedMessage message, DeathCause cause) = Dequeue();
-            if (message.State == MessageState.Gone)
-            {
-                continue;
-            }
-
-            hidden ??= new(host, host.Saved.NextNumber(), queue.Name, queue.Settings, owner: null);
-            QueuedMessage copy = new(message.Stream, message.Sequence, message.Index)
-            {
-                Magnitude = message.Magnitude,
-                Deaths = message.Deaths,
-            };
-            hidden.Store.Add(copy, priority: (int)cause);
-            if (message.Content is { } content)
-            {
-                hidden.Store.Attach(copy, content);
-            }
-
-            hidden.DeadLetters.Add(copy, cause);
+            Magnitude = message.Magnitude,
+            IsDeleted = message.IsDeleted,
+            Deaths = message.Deaths,
+            Cause = cause,
+        };
+        Store.Add(letter, Priority);
+        if (message.Content is { } content && (Store.Ready == 1 || !Store.IsOverShare))
+        {
+            Store.Attach(letter, content);
         }
 
-        if (hidden is not null)
-        {
-            host.Topology.AddDeleted(hidden);
-        }
+        host.Schedule(queue);
     }
 
-    /// <summary>Makes dead letters again of the restored messages of a hidden queue.</summary>
-    public void ResumeHandedOver()
-    {
-        while (queue.Store.Peek() is { } message)
-        {
-            Add(message, (DeathCause)message.Page.Lane.Priority);
-        }
-
-        host.Topology.ForgetIfFinished(queue);
-    }
-
-    private (QueuedMessage Message, DeathCause Cause) Dequeue()
-    {
-        host.WaitingLetters--;
-        if (_waiting.Count == 1)
-        {
-            host.LetterFetches.OnEnded(queue);
-        }
-
-        _heldFor = null;
-        return _waiting.Dequeue();
-    }
-
-    /// <summary>Returns 1, or 0 if the message was gone already.</summary>
-    private int RemoveOldest()
-    {
-        QueuedMessage message = Dequeue().Message;
-        host.Topology.ForgetIfFinished(queue);
-        if (message.State == MessageState.Gone)
-        {
-            return 0;
-        }
-
-        queue.Store.SetState(message, MessageState.Gone);
-        return 1;
-    }
-
-    private bool TryForward(QueuedMessage message, DeadLetterRoute route)
+    private bool TryForward(QueuedMessage letter, DeadLetterRoute route)
     {
         if (host.Budget.NeedsCommit && route.Targets.Exists(target => target.IsSaved))
         {
@@ -173,23 +116,17 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
             return false;
         }
 
-        if (IsHeld || _waiting.Count == 1)
-        {
-            // Other queues may have waited for the same room or commit.
-            host.Scheduler.RetryNextHeld();
-        }
-
-        RemoveOldest();
+        Store.SetState(letter, MessageState.Gone);
         host.Events.OnDropped(queue, route.Omitted, "its dead letters multiply beyond --limit dead-letter-copies or index-bytes");
         host.Events.OnDropped(
             queue, route is { Targets: [], Omitted: 0 } ? 1 : 0, "its dead-letter exchange leads to no queue, or in a circle");
         foreach (MessageQueue target in route.Targets)
         {
             // After a crash, the same dead letter may have been delivered already.
-            QueuedMessage copy = new(message.Stream, message.Sequence, message.Index)
+            QueuedMessage copy = new(letter.Stream, letter.Sequence, letter.Index)
             {
                 Deaths = route.Deaths,
-                IsRedelivered = host.MayRepeat(message),
+                IsRedelivered = host.MayRepeat(letter),
             };
             target.Enqueue(copy, route.Letter, host.Now);
         }
@@ -199,7 +136,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
     private void WaitFor(MessageQueue target)
     {
-        _heldFor = target;
+        IsHeld = true;
         if (Math.Abs(host.Now - _reported.At) >= (target.Name == _reported.Target ? ReportAgainMs : ReportOtherMs))
         {
             _reported = (target.Name, host.Now);
@@ -209,31 +146,17 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         host.Scheduler.Hold(queue);
     }
 
-    /// <summary>Empty queues always get their copies, or the consumers might have no way to make room.</summary>
-    /// <remarks>A single queue gets a page of them, or a retry queue would pass only one letter in each of its delays.</remarks>
-    private MessageQueue? FindFull(List<MessageQueue> targets) => targets switch
+    /// <summary>Returns a target that must be drained first. Consumers can always do that, so no circle of queues waits for ever.</summary>
+    /// <remarks>The targets get a page of dead letters, or a retry queue would pass only one in each of its delays.</remarks>
+    private MessageQueue? FindFull(List<MessageQueue> targets)
     {
-        _ when host.Budget.IsNearRetention =>
-            targets.Find(target => target.Store.Ready + target.Store.Taken > (target == queue ? _waiting.Count : 0)),
-        [var only] when host.Room.IsExhausted => BacklogOf(only) >= Page.MessagesMax ? only : null,
-        [_, _, ..] when host.Room.IsOverfull => targets.Find(target => BacklogOf(target) > 0),
-        _ => null,
-    };
-
-    /// <summary>A target that waits for this queue must take its letters once its deliveries have stopped.</summary>
-    private long BacklogOf(MessageQueue target) => !IsAwaitedBy(target) ? target.Store.Ready + target.DeadLetters._waiting.Count
-        : StopsDeliveries ? 0
-        : target.Store.Ready;
-
-    /// <summary>Tells whether a queue is this one or waits for it. A queue and its retry queue must not both wait.</summary>
-    private bool IsAwaitedBy(MessageQueue other)
-    {
-        MessageQueue? next = other;
-        for (int step = 0; step < CycleLengthMax && next is not null && next != queue; step++)
+        if (host.Budget.IsExhausted)
         {
-            next = next.DeadLetters._heldFor;
+            return targets.Find(target => target.Store.Ready + target.Unacked > (target == queue ? Store.Ready : 0));
         }
 
-        return next == queue;
+        return host.Room.IsFull && targets.Sum(target => target.Store.Ready) >= Page.MessagesMax
+            ? targets.MaxBy(target => target.Store.Ready)
+            : null;
     }
 }

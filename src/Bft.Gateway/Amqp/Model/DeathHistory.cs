@@ -53,10 +53,9 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
     }
 
     /// <summary>Returns the queues that a dead letter has left since its last rejection. It may not return to those.</summary>
-    public static HashSet<string> QueuesPassed(Content letter) =>
-        (letter.Properties.Headers[Header]?.Items ?? []).Select(item => item.Table)
-        .TakeWhile(death => death?["reason"]?.Text is not (null or "rejected"))
-        .Select(death => death?["queue"]?.Text).OfType<string>().ToHashSet(StringComparer.Ordinal);
+    /// <remarks>As in RabbitMQ 4, an x-death that a client has sent does not count, because the client has caused a new pass.</remarks>
+    public HashSet<string> QueuesPassed() =>
+        Deaths.TakeWhile(death => death.Cause != DeathCause.Rejected).Select(death => death.Queue).ToHashSet(StringComparer.Ordinal);
 
     /// <summary>Returns the dead letter. A client that has published one again keeps the counts in its x-death.</summary>
     public Content ApplyTo(Content original)
@@ -70,6 +69,9 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
                 .With("x-first-death-reason", FieldValue.Of(first.CauseName));
         }
 
+        headers = headers.With("x-last-death-exchange", FieldValue.Of(Deaths[0].Exchange ?? original.Exchange))
+            .With("x-last-death-queue", FieldValue.Of(Deaths[0].Queue))
+            .With("x-last-death-reason", FieldValue.Of(Deaths[0].CauseName));
         FieldValue[] own = [.. Deaths.Select(death => FieldValue.Of(EntryOf(death, original, earlier)))];
         headers = (RoutingKey is null ? headers : headers.Without(Content.CopyHeader))
             .With(Header, FieldValue.Of([.. own, .. earlier]));

@@ -15,18 +15,8 @@ internal sealed class HostRoom(QueueBudget budget, StrongBox<long> savedBytes)
     /// <summary>Whether the gateway's own publishers must wait for consumers.</summary>
     public bool IsNearlyFull => Fill > 0.8;
 
-    /// <summary>Whether further messages must wait at the witnesses, unrouted.</summary>
+    /// <summary>Whether further messages must wait at the witnesses, and dead letters until their targets are drained.</summary>
     public bool IsFull => Fill > 1;
-
-    /// <summary>Whether dead letters for several queues must wait. They go on longest, because consumers need them.</summary>
-    public bool IsOverfull => Fill > 1.1;
-
-    /// <summary>Whether dead letters for one queue must wait too, because each is larger than its message was.</summary>
-    /// <remarks>The index may go further, because forwarding often shrinks it: a waiting letter keeps its page decoded.</remarks>
-    public bool IsExhausted => SavedFill > 1.1 || IndexFill > 2;
-
-    /// <summary>Whether queues with many waiting dead letters must stop delivering, because each rejection adds one.</summary>
-    public bool StopsRejections => IndexFill > 3;
 
     public bool MayRoute => !IsFull && !budget.NeedsCommit;
 

@@ -18,9 +18,12 @@ internal sealed class MessageQueue : Declaration
     public MessageQueue(VirtualHost host, long number, string name, QueueSettings settings, ConnectionState? owner)
         : base(number, name)
     {
-        (_host, Settings, Owner) = (host, settings, owner);
-        (Store, Consumers, DeadLetters) =
-            (new(host, number, settings.IsDurable), new(settings.HasSingleConsumer), new(host, this));
+        _host = host;
+        Settings = settings;
+        Owner = owner;
+        Store = new MessageStore(host, number, settings.IsDurable);
+        Consumers = new Consumers(settings.HasSingleConsumer);
+        DeadLetters = new DeadLetters(host, this);
         _unsaved = UnsavedSettlements.MatterFor(settings) ? new(Store, settings) : null;
         _expiry = settings.UnusedMs is { } unused ? new(host, this, unused) : null;
     }
@@ -35,6 +38,12 @@ internal sealed class MessageQueue : Declaration
     public Consumers Consumers { get; }
 
     public DeadLetters DeadLetters { get; }
+
+    /// <summary>Where it holds messages, including its waiting dead letters.</summary>
+    public MessageStore[] Stores => [Store, DeadLetters.Store];
+
+    /// <summary>The messages that consumers have, and the dead letters that wait.</summary>
+    public long Unacked => Store.Taken + DeadLetters.Store.Ready;
 
     public override bool IsSaved => Settings.IsDurable;
 
@@ -79,7 +88,7 @@ internal sealed class MessageQueue : Declaration
         {
             DeadLetters.Add(message, DeathCause.TooLong, mayForward: Settings.Overflow == Overflow.RejectAndDeadLetter);
         }
-        else if (Store.Ready == 1 && NextConsumer() is { } consumer)
+        else if (Store.Ready == 1 && Consumers.Peek() is { } consumer)
         {
             // A message that goes straight to a consumer does not wait, so not even a TTL of 0 stops it.
             Deliver(consumer, message);
@@ -97,20 +106,20 @@ internal sealed class MessageQueue : Declaration
     /// <summary>Does one piece of work, and returns whether there may be more.</summary>
     public bool Step()
     {
-        if (IsDeleted || DropOverflow() || DropDeadHead())
+        if (DropOverflow() || DropDeadHead())
         {
-            return !IsDeleted;
+            return true;
         }
 
         // The head may have expired a moment ago, and then its timer fires at once.
         QueuedMessage? head = Store.Peek();
-        if (head is { ExpiresAt: > 0 } && DeadLetters.HasRoom)
+        if (head is { ExpiresAt: > 0 })
         {
             _host.SetTimer(this, head.ExpiresAt);
         }
 
         // Deliveries come first, or a dead letter that returns to this queue could push out a message with a consumer.
-        if (head is null || IsDead(head) || NextConsumer() is not { } consumer || !HasContent(head))
+        if (head is null || IsDead(head) || Consumers.Peek() is not { } consumer || !HasContent(head))
         {
             return DeadLetters.Step();
         }
@@ -127,14 +136,7 @@ internal sealed class MessageQueue : Declaration
         OnUsed();
         head = Store.Peek();
         _host.Schedule(this);
-        bool isBlocked = head is not null && (IsDead(head) || DeadLetters.StopsDeliveries);
-        if (isBlocked && DeadLetters is { IsHeld: true, HasRoom: false })
-        {
-            // The caller must not wait for room that only it may be able to make.
-            head = null;
-        }
-
-        return head is null || (!isBlocked && HasContent(head));
+        return head is null || (!IsDead(head) && HasContent(head));
     }
 
     /// <summary>Notes that a message was sent to a client.</summary>
@@ -192,24 +194,14 @@ internal sealed class MessageQueue : Declaration
         // Only a queue that is drained quickly reads far ahead, so that slow consumers leave the memory to the others.
         _windowBytes = Math.Max(WindowBytesMin, _host.Now - _fetchedAt < FastDrainMs ? 4 * _windowBytes : _windowBytes / 2);
         (bytes, _fetchedAt) = (_windowBytes = Math.Min(bytes, _windowBytes), _host.Now);
-        (List<QueuedMessage> missing, long ahead) = ([], 0);
-        foreach (QueuedMessage message in DeadLetters.Waiting.Concat(Store.Waiting))
+        List<QueuedMessage> missing = [];
+        if (!DeadLetters.IsHeld)
         {
-            bytes -= 1L << message.Magnitude;
-            if ((bytes < 0 && missing.Count > 0) || (missing.Count >= Page.MessagesMax && _host.Budget.IsIndexShort))
-            {
-                break;
-            }
-
-            ahead++;
-            if (message is { Content: null, IsLost: false })
-            {
-                missing.Add(message);
-            }
+            AddMissing(DeadLetters.Store, bytes, missing);
         }
 
         // The next fetch begins when half of these are delivered, so that the consumers do not wait for it.
-        _untilReadAhead = bytes < 0 ? ahead / 2 : 0;
+        _untilReadAhead = AddMissing(Store, bytes, missing) / 2;
         return missing;
     }
 
@@ -225,12 +217,12 @@ internal sealed class MessageQueue : Declaration
 
         if (content is null)
         {
-            Store.SetState(message, MessageState.Gone);
+            message.Page.Store.SetState(message, MessageState.Gone);
             _host.Events.OnDropped(this, 1, "the gateway can no longer decrypt it");
         }
         else
         {
-            Store.Attach(message, message.Deaths?.ApplyTo(content) ?? content);
+            message.Page.Store.Attach(message, message.Deaths?.ApplyTo(content) ?? content);
         }
 
         _host.Schedule(this);
@@ -277,17 +269,38 @@ internal sealed class MessageQueue : Declaration
         }
     }
 
+    /// <summary>Drops all but the waiting dead letters, which the queue still forwards.</summary>
     public void OnDeleted()
     {
         IsDeleted = true;
         _host.CancelTimer(this);
         Consumers.All.Reverse().ToList().ForEach(consumer => consumer.Channel.OnQueueDeleted(consumer));
         Store.FindHeldRejections().ForEach(message => Settle(message, Settlement.Reject));
-        DeadLetters.HandOver();
         Store.Clear(includesTaken: true);
     }
 
-    private QueueConsumer? NextConsumer() => DeadLetters.StopsDeliveries ? null : Consumers.Peek();
+    /// <summary>Returns how many messages fill the window of so many bytes, or 0 if the store ends within it.</summary>
+    private long AddMissing(MessageStore store, long bytes, List<QueuedMessage> missing)
+    {
+        int before = missing.Count;
+        long ahead = 0;
+        foreach (QueuedMessage message in store.Waiting)
+        {
+            bytes -= 1L << message.Magnitude;
+            if ((bytes < 0 && ahead > 0) || (missing.Count - before >= Page.MessagesMax && _host.Budget.IsIndexShort))
+            {
+                break;
+            }
+
+            ahead++;
+            if (message is { Content: null, IsLost: false })
+            {
+                missing.Add(message);
+            }
+        }
+
+        return bytes < 0 ? ahead : 0;
+    }
 
     private void Deliver(QueueConsumer consumer, QueuedMessage message)
     {
@@ -316,12 +329,12 @@ internal sealed class MessageQueue : Declaration
     private bool IsDead(QueuedMessage message) =>
         message.IsLost || (message.ExpiresAt != 0 && message.ExpiresAt <= _host.Now) || IsOverDeliveryLimit(message);
 
-    /// <summary>A waiting message can be so too, because a restart returns the dead letters that were not forwarded.</summary>
+    /// <summary>A waiting message can be so too, because earlier releases saved their waiting dead letters as messages.</summary>
     private bool IsOverDeliveryLimit(QueuedMessage message) => Settings.IsQuorum && message.Returns > Settings.ReturnsMax;
 
     private bool DropOverflow()
     {
-        bool drops = Settings.Overflow == Overflow.DropHead && IsTooLong && DeadLetters.HasRoom;
+        bool drops = Settings.Overflow == Overflow.DropHead && IsTooLong;
         if (drops)
         {
             DeadLetters.Add(Store.Peek()!, DeathCause.TooLong);
@@ -332,7 +345,7 @@ internal sealed class MessageQueue : Declaration
 
     private bool DropDeadHead()
     {
-        if (Store.Peek() is not { } head || !IsDead(head) || !DeadLetters.HasRoom)
+        if (Store.Peek() is not { } head || !IsDead(head))
         {
             return false;
         }

@@ -31,6 +31,8 @@ internal sealed class Page : ISaved
         CountIndex(Overhead + (saved?.Length ?? 0));
     }
 
+    public MessageStore Store => _store;
+
     public Lane Lane { get; }
 
     public long Number { get; }

@@ -11,8 +11,7 @@ internal sealed class PendingRequests
     public Request Begin(long now)
     {
         Request request = new(_byAge.Last?.Value.Since == now ? _byAge.Last : _byAge.AddLast((now, 0)));
-        request.Entry.ValueRef.Count++;
-        return request;
+        return request.Share();
     }
 
     public void End(Request request)
@@ -23,5 +22,13 @@ internal sealed class PendingRequests
         }
     }
 
-    internal readonly record struct Request(LinkedListNode<(long Since, int Count)> Entry);
+    internal readonly record struct Request(LinkedListNode<(long Since, int Count)> Entry)
+    {
+        /// <summary>Begins a further request of the same time. This one must not have ended.</summary>
+        public Request Share()
+        {
+            Entry.ValueRef.Count++;
+            return this;
+        }
+    }
 }

@@ -47,6 +47,10 @@ internal sealed class QueueBudget(Limits limits, TopicStore saved)
     /// <summary>Whether a larger state could lose its snapshot to retention, which holds four times the limit.</summary>
     public bool IsNearRetention => SavedFill > 1.5;
 
+    /// <summary>Whether dead letters may enter only queues that hold nothing at all, because each is larger than its message.</summary>
+    /// <remarks>That can stop a retry loop, so a low limit on memory does not cause it.</remarks>
+    public bool IsExhausted => IsNearRetention || IndexBytes > 1.5 * Math.Max(limits.IndexBytes, Limits.UsualIndexBytes);
+
     /// <summary>Whether messages must wait for a commit, which measures how much the last ones have added.</summary>
     public bool NeedsCommit => saved.ExpectedBytes > Math.Max(SavedBytesMax / 10, SavedBytesMax - saved.Bytes);
 

@@ -1,30 +1,26 @@
 namespace Bft.Gateway.Amqp;
 
 /// <summary>Deletes a queue that was unused for as long as its x-expires says.</summary>
-/// <remarks>A delay queue expires just after its messages, so those must first pass through it.</remarks>
+/// <remarks>
+/// A delay queue expires just after its messages, so those must first pass through it. The time is therefore read from a clock
+/// that stands at the oldest message or declaration which the gateway has accepted and not finished.
+/// </remarks>
 internal sealed class QueueExpiry(VirtualHost host, MessageQueue queue, long unusedMs)
 {
     private const int RetryMsMin = 50;
     private const int RetryMsMax = 500;
 
-    /// <summary>A client whose request has waited this long may have been kept from using the queue.</summary>
-    private const int StallMs = 500;
-
     private long _endsAt;
-    private long? _secondRoundAt;
-    private bool _hasStalled;
-    private bool _isExtended;
 
-    /// <summary>Whether messages that had expired before the queue are still to be forwarded.</summary>
-    private bool OwesLetters => queue.Settings.DeadLetterExchange is not null && queue.DeadLetters.Waiting
-        .Concat(queue.Store.Waiting.Take(1)).Any(message => message.ExpiresAt > 0 && message.ExpiresAt <= _endsAt);
+    /// <summary>The clock does not stand for messages that may be waiting for the room which this queue's end would make.</summary>
+    private long Clock => host.Room.IsNearlyFull && queue.Store.Ready > 0 ? host.Now : host.Pending.OldestSince ?? host.Now;
 
-    /// <summary>Whether the pending messages may be waiting for the room that this queue's end would make.</summary>
-    private bool MustMakeRoom => host.Room.IsNearlyFull && queue.Store.Ready > 0;
+    /// <summary>Whether a message that had expired before the queue is still to become a dead letter.</summary>
+    private bool OwesLetter => queue.Store.Peek() is { ExpiresAt: > 0 } head && head.ExpiresAt <= _endsAt;
 
     public void Restart()
     {
-        (_endsAt, _secondRoundAt, _hasStalled, _isExtended) = (host.Now + unusedMs, null, false, false);
+        _endsAt = host.Now + unusedMs;
         host.SetTimer(queue, _endsAt);
     }
 
@@ -40,20 +36,9 @@ internal sealed class QueueExpiry(VirtualHost host, MessageQueue queue, long unu
         {
             host.SetTimer(queue, _endsAt);
         }
-        else if (FindAwaited(now) is { } since && !MustMakeRoom)
+        else if (_endsAt > Clock || OwesLetter)
         {
-            _hasStalled |= now - since >= StallMs;
-            host.SetTimer(queue, now + (_hasStalled ? RetryMsMax : RetryMsMin));
-        }
-        else if (_hasStalled && !_isExtended && !MustMakeRoom)
-        {
-            // It is extended only once, or no queue would ever expire beside slow witnesses.
-            Restart();
-            _isExtended = true;
-        }
-        else if (OwesLetters)
-        {
-            host.SetTimer(queue, now + RetryMsMin);
+            host.SetTimer(queue, now + Math.Clamp(now - _endsAt, RetryMsMin, RetryMsMax));
         }
         else
         {
@@ -61,9 +46,4 @@ internal sealed class QueueExpiry(VirtualHost host, MessageQueue queue, long unu
             host.Topology.Delete(queue);
         }
     }
-
-    /// <summary>Returns when the oldest request began, if it may have been sent in time.</summary>
-    /// <remarks>A message that has waited for room or behind a declaration begins later, so a second round follows.</remarks>
-    private long? FindAwaited(long now) =>
-        host.Pending.OldestSince is { } since && (since <= _endsAt || since <= (_secondRoundAt ??= now)) ? since : null;
 }

@@ -88,7 +88,7 @@ internal sealed class QueueScheduler(QueueBudget budget, HostRoom room, IHostEve
             return;
         }
 
-        if (!room.IsOverfull)
+        if (!room.IsFull && !budget.IsExhausted)
         {
             _held.Keys.ToList().ForEach(Schedule);
             _held.Clear();

@@ -35,6 +35,15 @@ internal sealed record QueueSettings(bool IsDurable, bool IsAutoDelete, FieldTab
         (TypeArgument, value => value.Text is "classic" or "quorum"),
     ];
 
+    /// <summary>RabbitMQ gives these a meaning, for queues or for consumers, and the gateway none.</summary>
+    private static readonly string[] WithoutEffect =
+    [
+        "x-cancel-on-ha-failover", "x-consumer-timeout", "x-dead-letter-strategy", "x-delayed-retry-max", "x-delayed-retry-min",
+        "x-delayed-retry-type", "x-max-age", "x-max-in-memory-bytes", "x-max-in-memory-length", "x-queue-leader-locator",
+        "x-queue-master-locator", "x-queue-mode", "x-queue-version", "x-quorum-initial-group-size", "x-quorum-target-group-size",
+        "x-stream-offset",
+    ];
+
     public bool IsQuorum { get; } = Arguments[TypeArgument]?.Text == "quorum";
 
     public long? UnusedMs { get; } = Arguments["x-expires"]?.Integer;
@@ -62,6 +71,13 @@ internal sealed record QueueSettings(bool IsDurable, bool IsAutoDelete, FieldTab
         "reject-publish-dlx" => Overflow.RejectAndDeadLetter,
         _ => Overflow.DropHead,
     };
+
+    /// <summary>The known arguments that have no effect on this queue.</summary>
+    public IEnumerable<string> Ignored =>
+        IgnoredIn(Arguments).Concat(!IsQuorum && ReturnsMax is not null ? ["x-delivery-limit"] : []);
+
+    public static IEnumerable<string> IgnoredIn(FieldTable arguments) =>
+        arguments.Bytes.IsEmpty ? [] : WithoutEffect.Where(name => arguments[name] is not null);
 
     /// <param name="queue">Names the queue in the error.</param>
     /// <param name="isExclusive">Whether it belongs to one connection.</param>

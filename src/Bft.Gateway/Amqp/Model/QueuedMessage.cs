@@ -11,7 +11,7 @@ internal enum MessageState : byte
     /// <summary>It waits again, because a consumer has given it back.</summary>
     Returned,
 
-    /// <summary>A consumer has it, or it is on its way to a dead-letter exchange.</summary>
+    /// <summary>A consumer has it.</summary>
     Taken,
 
     Gone,
@@ -47,6 +47,9 @@ internal sealed class QueuedMessage(KnownStream stream, ulong sequence, int inde
 
     /// <summary>How often consumers have given it back. Only quorum queues count that.</summary>
     public int Returns { get; set; }
+
+    /// <summary>Why a waiting dead letter has left its queue. It needs no <see cref="Returns"/>, and is saved in their place.</summary>
+    public DeathCause Cause { get => (DeathCause)Returns; init => Returns = (int)value; }
 
     public DeathHistory? Deaths { get; init; }
 

@@ -63,10 +63,19 @@ internal static class SavedTopology
                 PageCodec.MarkRedelivered(page);
             }
 
-            queue.Store.Restore((int)priority, pageNumber, page);
+            (priority == DeadLetters.Priority ? queue.DeadLetters.Store : queue.Store).Restore((int)priority, pageNumber, page);
         }
 
-        host.Topology.DeletedQueues.ToList().ForEach(queue => queue.DeadLetters.ResumeHandedOver());
+        foreach (MessageQueue deleted in host.Topology.DeletedQueues)
+        {
+            // Release 0.3.0 saved the dead letters of a deleted queue as its messages, with their causes as priorities.
+            while (deleted.Store.Peek() is { } letter)
+            {
+                deleted.DeadLetters.Add(letter, (DeathCause)letter.Page.Lane.Priority);
+            }
+
+            host.Schedule(deleted);
+        }
 
         MessageQueue ReadQueue(long number, BinaryReader reader)
         {

@@ -35,7 +35,7 @@ internal sealed class Topology
 
     public IReadOnlyCollection<MessageQueue> AllQueues => _queues.Values;
 
-    /// <summary>The hidden queues that forward the last dead letters of deleted ones.</summary>
+    /// <summary>The deleted queues that still have dead letters to forward.</summary>
     public IReadOnlyCollection<MessageQueue> DeletedQueues => _deleted;
 
     public string Describe(string kind, string name) => $"{kind} '{name}' in vhost '{_host.Name}'";
@@ -94,10 +94,15 @@ internal sealed class Topology
         queue.Owner?.ExclusiveQueues.Remove(queue);
         Forget(SavedKind.Queue, queue.Number, queue.Bytes, queue.IsSaved);
         queue.OnDeleted();
+        if (!queue.DeadLetters.IsEmpty)
+        {
+            AddDeleted(queue);
+        }
+
         DeleteAll([.. queue.Incoming], []);
     }
 
-    /// <summary>Adds one of <see cref="DeletedQueues"/>. It is never refused, because it takes the deleted one's room.</summary>
+    /// <summary>Adds one of <see cref="DeletedQueues"/>. It is never refused, because the queue keeps its room.</summary>
     public void AddDeleted(MessageQueue queue, bool isRestored = false)
     {
         Count(queue.Bytes, queue.IsSaved, hasRoom: true);

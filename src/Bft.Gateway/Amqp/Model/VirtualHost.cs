@@ -61,7 +61,6 @@ internal sealed class VirtualHost
         Streams = new StreamTable(Saved, topic);
         Topology = new Topology(this);
         Scheduler = new QueueScheduler(budget, Room, events);
-        LetterFetches = new LetterFetches(this);
         SavedTopology.Restore(this);
         HasCrashed = !Saved.IsClean;
         Saved.Mark(Saved.HasPosition, isClean: false);
@@ -97,9 +96,7 @@ internal sealed class VirtualHost
     public bool IsStopping { get; set; }
 
     /// <summary>The dead letters of all queues that are not forwarded yet.</summary>
-    public int WaitingLetters { get; set; }
-
-    public LetterFetches LetterFetches { get; }
+    public long WaitingLetters => Holders.Sum(queue => queue.DeadLetters.Store.Ready);
 
     public PendingRequests Pending { get; } = new();
 
@@ -107,6 +104,9 @@ internal sealed class VirtualHost
 
     /// <summary>When <see cref="FireTimers"/> has something to do.</summary>
     public long NextDue => _timers.Min?.DueAt ?? long.MaxValue;
+
+    /// <summary>All queues that may hold messages.</summary>
+    private IEnumerable<MessageQueue> Holders => Topology.AllQueues.Concat(Topology.DeletedQueues);
 
     /// <summary>Puts a certified message into the queues that its exchange leads to.</summary>
     /// <param name="origin">Its position and marks, of which each queue gets a copy.</param>
@@ -221,7 +221,7 @@ internal sealed class VirtualHost
     public void AddNeeds(TopicNeeds needs)
     {
         needs.AddFrom(Streams.Position);
-        foreach (MessageStore store in Topology.AllQueues.Concat(Topology.DeletedQueues).Select(queue => queue.Store)
+        foreach (MessageStore store in Holders.SelectMany(queue => queue.Stores)
             .Where(store => store.Ready + store.Taken > 0).OrderBy(store => store.Ready + store.Taken))
         {
             if (needs.Messages.Count + store.Ready + store.Taken <= ListedMessagesMax)
@@ -240,9 +240,9 @@ internal sealed class VirtualHost
     /// <summary>Drops the waiting messages that retention or a purge has deleted.</summary>
     public void DropLost()
     {
-        foreach (MessageQueue queue in Topology.AllQueues)
+        foreach (MessageQueue queue in Holders)
         {
-            Events.OnLost(queue, queue.Store.DropLost());
+            Events.OnLost(queue, queue.Stores.Sum(store => store.DropLost()));
             Schedule(queue);
         }
     }
