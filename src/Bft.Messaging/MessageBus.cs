@@ -283,8 +283,9 @@ public sealed partial class MessageBus : IAsyncDisposable
         Topic topic, Stream content, Message template, SendOptions? options, IProgress<long>? progress, CancellationToken cancellationToken)
     {
         Sealer sealer = await SealerAsync(topic, options, null, cancellationToken).ConfigureAwait(false);
-        return await LargeSender.PublishAsync(
-            this, topic, content, EnvelopeOf(options), With(template, options), sealer, progress, cancellationToken).ConfigureAwait(false);
+        Message manifest = await LargeSender.SendPartsAsync(
+            Publishers, topic, content, EnvelopeOf(options), With(template, options), sealer, progress, cancellationToken).ConfigureAwait(false);
+        return await Publishers.PublishAsync(topic, manifest, cancellationToken).ConfigureAwait(false);
     }
 
     internal Task AnswerAsync(ReceivedMessage request, Message answer, bool isFailure, CancellationToken cancellationToken) =>

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Bft.Client;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -26,6 +27,8 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
     private readonly TaskCompletionSource _disposed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _isMakingRoom;
 
+    internal Protocol.ClusterLimits Limits => _client.Cluster.Limits;
+
     internal bool HasOpen
     {
         get
@@ -52,6 +55,25 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
     /// <summary>Returns a ticket once the publisher has taken the message. Await each call before the next to keep the order.</summary>
     public ValueTask<PublishTicket> EnqueueAsync(Topic topic, Message message, CancellationToken cancellationToken = default) =>
         UseAsync(topic, message, static (publisher, one, token) => publisher.SendAsync(one, token), cancellationToken);
+
+    /// <summary>Publishes a payload of any length as a large message, and returns the ticket of its manifest.</summary>
+    /// <remarks>The call waits until the parts are certified. Await it before the next one to keep the order.</remarks>
+    /// <exception cref="ArgumentException">The headers are invalid, or leave no room for a part.</exception>
+    public async ValueTask<PublishTicket> EnqueueLargeAsync(Topic topic, Message message, CancellationToken cancellationToken = default)
+    {
+        if (Envelope.Read(message, out Envelope envelope) is { } problem)
+        {
+            throw new ArgumentException(problem, nameof(message));
+        }
+
+        Message template = message with { Headers = [.. message.Headers?.Where(header => !Envelope.IsReserved(header.Name)) ?? []] };
+        using MemoryStream content = MemoryMarshal.TryGetArray(message.Payload, out ArraySegment<byte> bytes)
+            ? new(bytes.Array!, bytes.Offset, bytes.Count)
+            : new(message.Payload.ToArray());
+        Message manifest = await LargeSender.SendPartsAsync(
+            this, topic, content, envelope, template, Sealer.Plain, progress: null, cancellationToken).ConfigureAwait(false);
+        return await EnqueueAsync(topic, manifest, cancellationToken).ConfigureAwait(false);
+    }
 
     /// <summary>Closes the publishers that have had nothing to do for this long. The next message opens one again.</summary>
     public void CloseIdle(TimeSpan idleTime)

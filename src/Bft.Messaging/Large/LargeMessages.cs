@@ -1,3 +1,4 @@
+using Bft.Protocol;
 using Bft.Protocol.Bodies;
 
 namespace Bft.Messaging;
@@ -7,6 +8,20 @@ public static class LargeMessages
 {
     /// <summary>Returns the content's length, or null unless the message is a manifest that is not encrypted.</summary>
     public static long? LengthOf(in Message manifest) => Manifest.In(manifest)?.Length;
+
+    /// <summary>Returns the length of the parts into which a large message is split in a cluster.</summary>
+    public static int PartBytesIn(ClusterLimits limits)
+    {
+        ArgumentNullException.ThrowIfNull(limits);
+        return Math.Min(Manifest.PartBytesMax, limits.MessageBytesMax / 2);
+    }
+
+    /// <summary>Returns the id of the large message that a message belongs to, and the number of the part unless it is the manifest.</summary>
+    /// <returns>Null for other messages, and for encrypted ones.</returns>
+    public static (string Transfer, int? Part)? PieceOf(in Message message) =>
+        Envelope.Read(message, out Envelope envelope) is null && envelope is { Transfer: { } transfer, IsSealed: false }
+            ? (transfer, envelope.Part)
+            : null;
 
     /// <summary>Tells whether a stream goes on with the whole content. It reads no further than that.</summary>
     public static bool Matches(in Message manifest, Stream content) => Manifest.In(manifest)?.Matches(content) == true;

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using Bft.Client;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
@@ -10,13 +9,14 @@ internal static class LargeSender
 {
     private const int InFlightMax = 8;
 
-    public static async Task<PublishedMessage> PublishAsync(
-        MessageBus bus, Topic topic, Stream content, Envelope envelope, Message template, Sealer sealer, IProgress<long>? progress,
-        CancellationToken cancellationToken)
+    /// <summary>Publishes the parts, and returns the manifest when they are certified.</summary>
+    public static async Task<Message> SendPartsAsync(
+        PublisherPool publishers, Topic topic, Stream content, Envelope envelope, Message template, Sealer sealer,
+        IProgress<long>? progress, CancellationToken cancellationToken)
     {
-        int partBytes = Math.Min(Manifest.PartBytesMax, bus.Client.Cluster.Limits.MessageBytesMax / 2);
+        int partBytes = LargeMessages.PartBytesIn(publishers.Limits);
         envelope = envelope with { Transfer = Guid.NewGuid().ToString("n") };
-        if (new BodyBuilder(bus.Client.Cluster.Limits).WhyIllegal(sealer.Wrap(envelope, template with { Payload = new byte[partBytes] })) is { } reason)
+        if (new BodyBuilder(publishers.Limits).WhyIllegal(sealer.Wrap(envelope, template with { Payload = new byte[partBytes] })) is { } reason)
         {
             throw new ArgumentException(reason, nameof(template));
         }
@@ -44,7 +44,7 @@ internal static class LargeSender
 
             Message message = new(buffer.AsMemory(0, count)) { Subject = template.Subject, Key = template.Key };
             Message wrapped = sealer.Wrap(new Envelope { Transfer = envelope.Transfer, Part = part }, message);
-            inFlight.Enqueue((bus.Publishers.SendAsync(topic, wrapped, cancellationToken), buffer, length += count));
+            inFlight.Enqueue((publishers.SendAsync(topic, wrapped, cancellationToken), buffer, length += count));
             if (count < partBytes)
             {
                 break;
@@ -57,7 +57,7 @@ internal static class LargeSender
         }
 
         Message manifest = template with { Payload = new Manifest(length, partBytes, hashes.ToArray()).Encode() };
-        return await bus.Publishers.PublishAsync(topic, sealer.Wrap(envelope, manifest), cancellationToken).ConfigureAwait(false);
+        return sealer.Wrap(envelope, manifest);
 
         async Task<byte[]> NextCertifiedAsync()
         {
