@@ -72,6 +72,12 @@ internal sealed record GatewayOptions
     /// <summary>Whether MQTT 5 clients get the verified publisher as a user property.</summary>
     public bool HasPublisherProperty { get; init; } = true;
 
+    /// <summary>Whether AMQP clients get the verified publisher as a header.</summary>
+    public bool HasPublisherHeader { get; init; } = true;
+
+    /// <summary>Whether the operator has allowed addresses other than loopback without TLS.</summary>
+    public bool AllowsPlaintext { get; init; }
+
     public IPEndPoint? Metrics { get; init; }
 
     public Uri? Collector { get; init; }
@@ -108,8 +114,10 @@ internal sealed record GatewayOptions
         : AllTopics.Count() > Limits.Topics ? $"that is more than {Limits.Topics} topics. Raise --limit topics."
         : AllTopics.Distinct().Count() != AllTopics.Count() ? "a topic is named twice in --topic and --root."
         : Mqtt is not null && AllTopics.Any(topic => !NameMap.IsName(topic.Name)) ? "MQTT cannot name a topic that contains + or #."
-        : (Users is null || Certificates is null)
+        : AllowsPlaintext && Certificates is not null ? "use only one of --no-tls and --tls-cert."
+        : (Users is null || (Certificates is null && !AllowsPlaintext))
             && new[] { Mqtt, Http, Amqp }.FirstOrDefault(at => at is not null && !IPAddress.IsLoopback(at.Address)) is { } open
-            ? $"{open} is not a loopback address, and every client would act with the gateway's key. Add --tls-cert, --tls-key and --users."
+            ? $"{open} is not a loopback address, and every client would act with the gateway's key. "
+                + (AllowsPlaintext ? "Add --users." : "Add --tls-cert, --tls-key and --users. In a private network, --no-tls can replace the first two.")
         : null;
 }

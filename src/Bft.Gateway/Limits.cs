@@ -47,7 +47,8 @@ internal sealed record Limits
         new("queues", (limits, value) => limits with { Queues = (int)value }),
         new("public-readers", (limits, value) => limits with { PublicReaders = (int)value }),
         new("public-per-address", (limits, value) => limits with { PublicPerAddress = (int)value }),
-        new("packet-bytes", (limits, value) => limits with { PacketBytes = (int)value }, KiB, 64 * MiB),
+        new("packet-bytes", (limits, value) => limits with { PacketBytes = (int)value, _isPacketBytesSet = true }, KiB, 64 * MiB),
+        new("message-bytes", (limits, value) => limits with { MessageBytes = (int)value }, KiB, 512 * MiB),
         new("queued-bytes", (limits, value) => limits with { QueuedBytes = value }, KiB, 1L << 40),
         new("unacked", (limits, value) => limits with { Unacked = (int)value }),
         new("dead-letter-copies", (limits, value) => limits with { DeadLetterCopies = (int)value }),
@@ -56,6 +57,8 @@ internal sealed record Limits
         new("declared-bytes", (limits, value) => limits with { DeclaredBytes = value }, KiB, 1L << 40),
         new("retained-bytes", (limits, value) => limits with { RetainedBytes = value }, KiB, 1L << 40),
     ];
+
+    private bool _isPacketBytesSet;
 
     public static string Names => string.Join(", ", Settings.Select(setting => setting.Name));
 
@@ -82,6 +85,9 @@ internal sealed record Limits
     public int PublicPerAddress { get; init; } = 16;
 
     public int PacketBytes { get; init; } = 2 * MiB;
+
+    /// <summary>The body of an AMQP message. Operators limited that with packet-bytes before this limit existed.</summary>
+    public int MessageBytes { get => field > 0 ? field : _isPacketBytesSet ? PacketBytes : 16 * MiB; init; }
 
     /// <summary>The messages that wait for all MQTT sessions. Further ones wait at the witnesses.</summary>
     public long QueuedBytes { get; init; } = 128 * MiB;

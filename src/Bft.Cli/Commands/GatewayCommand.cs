@@ -62,6 +62,16 @@ internal static class GatewayCommand
         Description = "Do not add the user property bft-publisher, which names the verified publisher, to MQTT 5 messages.",
     };
 
+    private static readonly Option<bool> NoPublisherHeader = new("--no-publisher-header")
+    {
+        Description = "Do not add the header bft-publisher to AMQP messages, so that their headers arrive as they were sent.",
+    };
+
+    private static readonly Option<bool> NoTls = new("--no-tls")
+    {
+        Description = "Listen without TLS in a private network, such as that of containers. Passwords and messages are readable there.",
+    };
+
     private static readonly Option<bool> Standby = new("--standby")
     {
         Description = "Wait while another process with this key is active, and take over when it fails. Start both with this option.",
@@ -72,7 +82,7 @@ internal static class GatewayCommand
         Takes =
         [
             Options.Cluster, Options.Identity, Mqtt, Http, Amqp, Topics, Root, Public, VirtualHostOption.Option, Users,
-            Certificate, Key, Origins, Limit, NoPublisher, Standby,
+            Certificate, Key, NoTls, Origins, Limit, NoPublisher, NoPublisherHeader, Standby,
             NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, .. HostOptions.OfClient,
             new Subcommand("password", "Read a password from standard input, and print its hash for the users file.", HashAsync)
             {
@@ -95,9 +105,9 @@ internal static class GatewayCommand
               curl -N localhost:8080/topics/rates
 
             The gateway signs every message with its key, and verifies every message that it delivers. It acknowledges a
-            message only when a quorum has certified it. An address other than loopback needs --tls-cert, --tls-key and --users,
-            unless the gateway has only --public topics.
-            The gateway reads these three files again when they change, and on SIGHUP. It also follows cluster.yaml.
+            message only when a quorum has certified it. An address other than loopback needs --users, and --tls-cert with
+            --tls-key or else --no-tls, unless the gateway has only --public topics.
+            The gateway reads the users and the certificate again when they change, and on SIGHUP. It also follows cluster.yaml.
             """,
     };
 
@@ -147,6 +157,8 @@ internal static class GatewayCommand
             Limits = Parsed("--limit: ", () => session.Get(Limit).Aggregate(new Limits(), (limits, text) => limits.With(text))),
             AllowedOrigins = [.. session.Get(Origins).Select(OriginOf)],
             HasPublisherProperty = !session.Get(NoPublisher),
+            HasPublisherHeader = !session.Get(NoPublisherHeader),
+            AllowsPlaintext = session.Get(NoTls),
             Collector = HostOptions.CollectorOf(session),
             Log = new StreamWriter(StandardOutput.Open(), bufferSize: 32 * 1024),
             OnLogOpened = log => connection.Watch.Log = log.WitnessNotice,

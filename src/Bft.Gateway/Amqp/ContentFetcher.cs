@@ -16,7 +16,9 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
 
     /// <summary>A queue with a small part of a busy topic must not keep a worker for long.</summary>
     private const int BatchesPerQueue = 256;
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
+
+    /// <summary>One fetch begins no further large body after so many bytes. The other queues then ask again.</summary>
+    private const int LargeBytesPerFetch = 16 * 1024 * 1024;
     private static readonly TimeSpan RetentionInterval = TimeSpan.FromSeconds(5);
 
     private readonly HashSet<MessageQueue> _fetching = []; // bound: Workers times QueuesPerFetch
@@ -55,7 +57,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
                     hub.Monitoring.OnReadFailed(feed.Topic, error.Message);
                 }
 
-                await hub.Time.PauseAsync(RetryDelay, cancellationToken);
+                await hub.Time.PauseAsync(Retries.Delay(), cancellationToken);
             }
         }
     }
@@ -70,8 +72,24 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
                 .SelectMany(queue => WithinFewBatches(queue.FindMissing(Host.Budget.ReadAheadBytes / queues.Count))
                     .Select(message => (queue, message)))
                 .ToLookup(one => one.message.Position));
-            IReadOnlyList<MessagePosition> deleted = await FetchAsync(
-                wanted.Select(same => same.Key), delivery => OnFound(delivery, wanted[delivery.MessagePosition]), cancellationToken);
+            List<Entry> manifests = [];
+            List<MessagePosition> deleted =
+                [.. await FetchAsync(wanted.Select(same => same.Key), delivery => OnFound(delivery, wanted, manifests), cancellationToken)];
+            long bytes = 0;
+            foreach (Entry manifest in manifests.TakeWhile(_ => bytes < LargeBytesPerFetch))
+            {
+                bytes += manifest.Large!.Bytes;
+                if (await FetchBodyAsync(manifest, cancellationToken) is not { } body)
+                {
+                    deleted.Add(manifest.Position);
+                    continue;
+                }
+
+                using MemoryStream content = new(body);
+                bool isIntact = body.Length == manifest.Large.Bytes && LargeMessages.Matches(manifest.Large.Manifest!.Value, content);
+                Attach(isIntact ? mapping.ToContent(manifest.WithBody(body)) : null, wanted[manifest.Position]);
+            }
+
             using (hub.StateLock.Enter())
             {
                 foreach ((_, QueuedMessage message) in deleted.SelectMany(position => wanted[position]))
@@ -99,10 +117,43 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
         return queues.Count > 0;
     }
 
-    private void OnFound(Delivery delivery, IEnumerable<(MessageQueue Queue, QueuedMessage Message)> wanted)
+    private void OnFound(Delivery delivery, ILookup<MessagePosition, (MessageQueue, QueuedMessage)> wanted, List<Entry> manifests)
     {
         Entry entry = Entry.Of(delivery, hub.Bus, hub.Names);
-        Content? content = entry.Error is null ? mapping.ToContent(entry) : null;
+        if (entry.Large?.Manifest is not null)
+        {
+            manifests.Add(entry);
+        }
+        else
+        {
+            Attach(entry.Error is null ? mapping.ToContent(entry) : null, wanted[entry.Position]);
+        }
+    }
+
+    /// <summary>Returns the joined parts of a large message, or null if one is deleted.</summary>
+    private async Task<byte[]?> FetchBodyAsync(Entry manifest, CancellationToken cancellationToken)
+    {
+        MessagePosition[] positions = hub.StateLock.Locked(() => Host.LargeBodies.PartsOf(manifest.Position));
+        Dictionary<MessagePosition, byte[]> parts = [];
+        await FetchAsync(positions, part => parts[part.MessagePosition] = part.Message.Payload.ToArray(), cancellationToken);
+        if (parts.Count < positions.Length)
+        {
+            return null;
+        }
+
+        byte[] body = GC.AllocateUninitializedArray<byte>(parts.Values.Sum(part => part.Length));
+        int offset = 0;
+        foreach (MessagePosition position in positions)
+        {
+            parts[position].CopyTo(body, offset);
+            offset += parts[position].Length;
+        }
+
+        return body;
+    }
+
+    private void Attach(Content? content, IEnumerable<(MessageQueue Queue, QueuedMessage Message)> wanted)
+    {
         using (hub.StateLock.Enter())
         {
             foreach ((MessageQueue queue, QueuedMessage message) in wanted)

@@ -185,6 +185,7 @@ internal sealed class HostFeed : IHostEvents
         {
             _tickAt = Now + TickMs;
             Host.EvictIdle();
+            Host.LargeBodies.Prune();
             if (InFlight == 0)
             {
                 _outcomes.Clear();
@@ -249,11 +250,46 @@ internal sealed class HostFeed : IHostEvents
     {
         KnownStream stream = Host.Streams.OnMoved(entry.Position.Stream);
         stream.Counter = entry.Counter;
-        if (entry.IsInternal)
+        if (entry.Large is { } piece)
         {
+            RouteLarge(entry, stream, piece);
+        }
+        else if (!entry.IsInternal)
+        {
+            RouteWhole(entry, stream, missingBodyBytes: 0);
+        }
+    }
+
+    /// <summary>A queue gets only the manifest, and fetches the parts when a consumer is ready for them.</summary>
+    private void RouteLarge(Entry entry, KnownStream stream, LargePiece piece)
+    {
+        QueuedMessage position = new(stream, entry.Position.Sequence.Value, entry.Position.Index);
+        if (piece.Part is { } part)
+        {
+            if ((long)part * _mapping.PartBytes < _mapping.BodyBytesMax)
+            {
+                Host.LargeBodies.OnPart(entry.Publisher, piece.Transfer, part, (int)piece.Bytes, position);
+            }
+
             return;
         }
 
+        Entry whole = entry.WithBody(default);
+        long? length = piece.Bytes <= _mapping.BodyBytesMax ? piece.Bytes : null;
+        if (Host.LargeBodies.TryComplete(entry.Publisher, piece.Transfer, length, position))
+        {
+            RouteWhole(whole, stream, (int)piece.Bytes);
+        }
+        else if (_mapping.ToContent(whole) is not { } content || Host.Reaches(content))
+        {
+            _hub.Monitoring.OnDropped(
+                Topic, $"No queue gets {entry.Position}, because {(length is null ? "it exceeds --limit message-bytes" : "parts of it are missing")}.");
+            NoteOutcome(whole, Routing.Rejected);
+        }
+    }
+
+    private void RouteWhole(Entry entry, KnownStream stream, int missingBodyBytes)
+    {
         if (_mapping.ToContent(entry) is not { } content)
         {
             _hub.Monitoring.OnDropped(Topic, $"AMQP cannot carry {entry.Position}, whose exchange or routing key is too long.");
@@ -267,6 +303,7 @@ internal sealed class HostFeed : IHostEvents
         }
         else
         {
+            content.MissingBodyBytes = missingBodyBytes;
             Enqueue(entry, stream, content);
         }
     }
@@ -283,7 +320,11 @@ internal sealed class HostFeed : IHostEvents
         long arrivedAt = (Host.IsRecovering || _mapping.IsFromOwnClient(entry)) && entry.Envelope.Time is { } sent
             ? Math.Min(Now, sent.ToUnixTimeMilliseconds())
             : Now;
-        Routing routing = Host.Route(origin, content, arrivedAt);
+        NoteOutcome(entry, Host.Route(origin, content, arrivedAt));
+    }
+
+    private void NoteOutcome(Entry entry, Routing routing)
+    {
         if (routing != Routing.Queued && InFlight > 0
             && _mapping.MarksOf(entry).HasFlag(routing == Routing.Rejected ? PublishMarks.Confirmed : PublishMarks.Mandatory))
         {

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Unicode;
 using Bft.Crypto;
+using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
@@ -34,6 +35,7 @@ internal sealed class MessageMapping(Hub hub)
     /// <summary>With this bit the marks are no UTF-8, which all headers of the gateway's MQTT and HTTP clients are.</summary>
     private const byte MarksBase = 0x80;
     private const int OwnHeadersMax = 5;
+    private const int ManifestHeadersBytes = 64;
     private const int CopiedHeadersMax = 32;
     private const int CopiedBytesMax = 256;
 
@@ -45,7 +47,10 @@ internal sealed class MessageMapping(Hub hub)
     private readonly BodyBuilder _judge = new(hub.Client.Cluster.Limits);
     private volatile Tuple<PublicKey, string?, FieldValue>? _lastPublisher;
 
-    public int BodyBytesMax => Math.Min(hub.Limits.PacketBytes, hub.Client.Cluster.Limits.MessageBytesMax);
+    /// <summary>A manifest must have room for the hashes of all parts.</summary>
+    public int BodyBytesMax => (int)Math.Min(hub.Limits.MessageBytes, (long)PartBytes * Math.Min(LargePiece.PartsMax, PartBytes / 64));
+
+    public int PartBytes { get; } = LargeMessages.PartBytesIn(hub.Client.Cluster.Limits);
 
     /// <summary>Sets the time from which a result of <see cref="ToPublication"/> ages.</summary>
     public static void Stamp(Publication publication, long nowMs) =>
@@ -74,10 +79,19 @@ internal sealed class MessageMapping(Hub hub)
             ContentType = TextOf(sent.Properties.Find(Property.ContentType).GetValueOrDefault().Span),
             Headers = headers,
         };
-        string? problem = sent.Properties.Bytes.Length > PropertyBytesMax
-            ? $"the properties are larger than {PropertyBytesMax} bytes"
-            : _judge.WhyIllegal(message);
-        return problem is null ? new Publication(topic, message) : throw AmqpException.Precondition(problem);
+        if (sent.Properties.Bytes.Length > PropertyBytesMax)
+        {
+            throw AmqpException.Precondition($"the properties are larger than {PropertyBytesMax} bytes");
+        }
+
+        string? problem = _judge.WhyIllegal(message);
+        bool isLarge = problem is not null && sent.Body.Length > PartBytes + ManifestHeadersBytes;
+        if (isLarge)
+        {
+            problem = _judge.WhyIllegal(message with { Payload = sent.Body[..(PartBytes + ManifestHeadersBytes)] });
+        }
+
+        return problem is null ? new Publication(topic, message) { IsLarge = isLarge } : throw AmqpException.Precondition(problem);
     }
 
     /// <summary>Tells whether an AMQP client of this gateway has sent a message, so that it has the gateway's time.</summary>
@@ -175,8 +189,11 @@ internal sealed class MessageMapping(Hub hub)
         string exchange, string key, BasicProperties properties, ReadOnlyMemory<byte> body, PublicKey publisher)
     {
         FieldTable headers = properties.Headers;
-        FieldTable shown = headers.Without(Content.BlindCopyHeader).With(PublisherHeader, ValueOf(publisher));
-        return new Content(exchange, key, properties.With(shown), body) { Copies = Content.CopiesIn(headers) };
+        FieldTable shown = headers.Without(Content.BlindCopyHeader);
+
+        // Without the option's header, one that the sender has chosen must not pass for the verified one.
+        shown = hub.Options.HasPublisherHeader ? shown.With(PublisherHeader, ValueOf(publisher)) : shown.Without(PublisherHeader);
+        return new Content(exchange, key, shown == headers ? properties : properties.With(shown), body) { Copies = Content.CopiesIn(headers) };
     }
 
     private FieldValue ValueOf(PublicKey publisher)

@@ -60,9 +60,12 @@ internal sealed class Entry : IRetainedMessage
     /// <summary>Whether it is a part of a large message, or the bookkeeping of a table.</summary>
     public bool IsInternal { get; private init; }
 
+    /// <summary>What it contributes to a large message, which only AMQP queues can carry.</summary>
+    public LargePiece? Large { get; private init; }
+
     public bool IsRetained => !Header(RetainHeader).IsEmpty;
 
-    public int Bytes => field > 0 ? field : field = BytesOf(Message);
+    public int Bytes => field > 0 ? field : field = BytesOf(Message) + (Large?.Manifest is { } manifest ? BytesOf(manifest) : 0);
 
     /// <summary>Tells whether a header belongs to Bft or to the gateway's MQTT side, so that no client may set it.</summary>
     public static bool IsReserved(string name) =>
@@ -84,6 +87,7 @@ internal sealed class Entry : IRetainedMessage
     {
         (Message message, Envelope? envelope, string? error) = Decode(delivery, bus);
         bool isReadable = envelope is not null && error is null;
+        LargePiece? large = isReadable || delivery.Error != DecodeError.None ? null : LargePiece.Of(delivery.Message);
         return new Entry
         {
             Number = number,
@@ -98,6 +102,7 @@ internal sealed class Entry : IRetainedMessage
             IsPossibleRepeat = delivery.IsPossibleRepeat,
             IsInternal = envelope is null,
             Error = error,
+            Large = large?.Manifest is { } manifest ? large with { Manifest = CopyOf(manifest) } : large,
         };
     }
 
@@ -114,6 +119,17 @@ internal sealed class Entry : IRetainedMessage
             Name = names.NameOf(topic, message.Subject),
         };
     }
+
+    /// <summary>Returns the large message that this manifest ends.</summary>
+    public Entry WithBody(ReadOnlyMemory<byte> body) => new()
+    {
+        Topic = Topic,
+        Publisher = Publisher,
+        Message = Large!.Manifest!.Value with { Payload = body },
+        Envelope = Envelope,
+        Position = Position,
+        IsPossibleRepeat = IsPossibleRepeat,
+    };
 
     /// <summary>Tells whether no client gets the message, because it is internal or has expired.</summary>
     public bool IsHidden(TimeProvider time) => IsInternal || (Envelope.Expires is { } end && end <= time.GetUtcNow());

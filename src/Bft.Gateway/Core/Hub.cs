@@ -98,6 +98,9 @@ internal sealed class Hub : IDisposable
     public long PublishShare =>
         Math.Clamp((Limits.PublishBytes - Volatile.Read(ref _publishBytes)) / 4, Limits.GuaranteedBytes, Limits.InFlightBytes);
 
+    /// <summary>A large message exceeds any share, so it must wait until the memory of all connections has room.</summary>
+    public bool HasRoomForLarge => Volatile.Read(ref _publishBytes) < Limits.PublishBytes;
+
     /// <summary>Is shown each new message once, under the lock, before its feed moves past it.</summary>
     public Action<TopicFeed, Entry> OnRead { get; set; } = (_, _) => { };
 

@@ -7,7 +7,11 @@ using Bft.Storage;
 namespace Bft.Gateway;
 
 /// <summary>A client's message that has passed all checks.</summary>
-internal sealed record Publication(Topic Topic, Message Message);
+internal sealed record Publication(Topic Topic, Message Message)
+{
+    /// <summary>Whether it is too large for one message of the cluster, and so is published in parts.</summary>
+    public bool IsLarge { get; init; }
+}
 
 /// <summary>Publishes for all clients, and sees to it that they can read what they wrote. Thread-safe.</summary>
 internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
@@ -58,8 +62,9 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
     public Task Prepare(Topic topic) => hub.StateLock.Locked(() => hub.Topics.Open(topic)?.Positioned ?? Task.CompletedTask);
 
     /// <summary>Hands a message to the publisher. Call <see cref="Prepare"/> before, and <see cref="OnCertified"/> after.</summary>
-    public ValueTask<PublishTicket> SendAsync(Publication publication, CancellationToken cancellationToken) =>
-        publishers.EnqueueAsync(publication.Topic, publication.Message, cancellationToken);
+    public ValueTask<PublishTicket> SendAsync(Publication publication, CancellationToken cancellationToken) => publication.IsLarge
+        ? publishers.EnqueueLargeAsync(publication.Topic, publication.Message, cancellationToken)
+        : publishers.EnqueueAsync(publication.Topic, publication.Message, cancellationToken);
 
     /// <summary>Waits for the certificate, and keeps what a receipt needs.</summary>
     public async Task<PublishedMessage> PublishAsync(Publication publication, CancellationToken cancellationToken)

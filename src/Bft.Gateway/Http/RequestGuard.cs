@@ -12,7 +12,10 @@ internal sealed class RequestGuard(Hub hub)
     {
         string host = http.Request.Host.Host.Trim('[', ']');
         bool isLocal = host.Equals("localhost", StringComparison.OrdinalIgnoreCase) || (IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address));
-        if (!isLocal && !(Uri.CheckHostName(host) != UriHostNameType.Unknown && hub.Access.Certificate?.TargetCertificate.MatchesHostname(host) == true))
+
+        // Without TLS nothing names the gateway. A web page that points its own name here still has no password.
+        bool takesAnyName = hub.Options is { AllowsPlaintext: true, Users: not null };
+        if (!isLocal && !takesAnyName && !(Uri.CheckHostName(host) != UriHostNameType.Unknown && hub.Access.Certificate?.TargetCertificate.MatchesHostname(host) == true))
         {
             throw new Problem(403, "The Host header must name a loopback address, localhost, or a name in the gateway's certificate.");
         }

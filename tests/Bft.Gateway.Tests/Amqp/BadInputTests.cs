@@ -38,7 +38,7 @@ public sealed class BadInputTests(GatewayCluster cluster)
             (0, 504, new RawWriter().Frame(1, 7, publish)),
             (0, 503, new RawWriter().Frame(1, 1, [0, 99, 0, 99])),
             (1, 406, new RawWriter().Frame(1, 1, publish).Frame(2, 1, RawWriter.HeaderOf([], long.MaxValue))),
-            (1, 406, new RawWriter().Command(1, Publish("", "q", new string('x', 2 << 20)), 131_072)),
+            (1, 406, new RawWriter().Command(1, Publish("", "q", new string('x', (16 << 20) + 1)), 131_072)),
         ];
         foreach ((int channel, long code, RawWriter input) in cases)
         {

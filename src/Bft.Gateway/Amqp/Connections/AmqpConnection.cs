@@ -151,7 +151,7 @@ internal sealed class AmqpConnection : IDisposable
     }
 
     /// <summary>Deliveries stop well below this, so only a client that asks and does not read is held up.</summary>
-    private bool IsBackedUp() => _outbox.Bytes > (2 * _broker.Outboxes.Share) + _hub.Limits.PacketBytes + Frame.BytesMax;
+    private bool IsBackedUp() => _outbox.Bytes > (2 * _broker.Outboxes.Share) + _broker.Mapping.BodyBytesMax + Frame.BytesMax;
 
     private async Task WaitForOutboxAsync()
     {

@@ -3,8 +3,11 @@ namespace Bft.Gateway.Amqp;
 /// <summary>Puts one channel's messages together from their frames, checks them, and hands them on.</summary>
 internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
 {
-    /// <summary>A connection may have this many messages of the largest size in parts, on different channels.</summary>
+    /// <summary>A connection may have this many of the cluster's largest messages unfinished, on different channels.</summary>
     private const int PartialMessagesMax = 32;
+
+    /// <summary>It may always have this many bodies of the largest size unfinished.</summary>
+    private const int PartialBodiesMin = 4;
 
     private (string Exchange, string RoutingKey, bool IsMandatory)? _method;
     private BasicProperties? _properties;
@@ -47,7 +50,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     /// <summary>Publishes a checked message, or returns it if it is mandatory and no queue would take it.</summary>
     public ValueTask SubmitAsync(OutgoingMessage message)
     {
-        if (!client.Tracker.HasRoom)
+        if (!client.Tracker.HasRoomFor(message))
         {
             return new(SubmitWhenRoomAsync(message));
         }
@@ -58,7 +61,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
 
     private Task SubmitWhenRoomAsync(OutgoingMessage message) => client.WhilePendingAsync(async accepted =>
     {
-        await client.Tracker.WhenRoomAsync();
+        await client.Tracker.WhenRoomAsync(message);
         Submit(message, accepted);
     });
 
@@ -112,7 +115,9 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     {
         _heldBytes += bytes;
         client.Input.PartialBytes += bytes;
-        if (client.Input.PartialBytes > (long)PartialMessagesMax * Math.Max(client.Broker.Mapping.BodyBytesMax, Frame.BytesMax))
+        long bodyBytes = Math.Max(client.Broker.Mapping.BodyBytesMax, Frame.BytesMax);
+        long messageBytes = Math.Clamp(client.Hub.Client.Cluster.Limits.MessageBytesMax, Frame.BytesMax, bodyBytes);
+        if (client.Input.PartialBytes > Math.Max(PartialMessagesMax * messageBytes, PartialBodiesMin * bodyBytes))
         {
             throw new AmqpException(ReplyCode.ResourceError, "too many large messages are unfinished on this connection");
         }

@@ -14,6 +14,8 @@ internal sealed class OutgoingMessage(AmqpChannel channel, Publication publicati
 
     public int Bytes { get; } = Entry.BytesOf(publication.Message);
 
+    public bool IsLarge { get; } = publication.IsLarge;
+
     /// <summary>The number by which it is confirmed, or 0 on a channel without confirms.</summary>
     public ulong Number { get; set; }
 

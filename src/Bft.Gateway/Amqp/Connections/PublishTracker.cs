@@ -31,14 +31,15 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
 
     public bool IsBlocked => _isBlocked;
 
-    public bool HasRoom => _pipeline?.HasRoom != false && Volatile.Read(ref _certifiedBytes) < Hub.PublishShare
-        && !(_waitsForQueues = client.Host.Room.IsNearlyFull);
-
     private Hub Hub => client.Hub;
 
     private RunRole Role => client.Broker.State.Role;
 
-    public ValueTask WhenRoomAsync() => WaitAsync(() => HasRoom, client.Ended);
+    public bool HasRoomFor(OutgoingMessage message) =>
+        _pipeline?.HasRoom != false && Volatile.Read(ref _certifiedBytes) < Hub.PublishShare
+        && (!message.IsLarge || Hub.HasRoomForLarge) && !(_waitsForQueues = client.Host.Room.IsNearlyFull);
+
+    public ValueTask WhenRoomAsync(OutgoingMessage message) => WaitAsync(() => HasRoomFor(message), client.Ended);
 
     /// <summary>Completes when all messages so far are confirmed, or would be on a channel with confirms.</summary>
     public ValueTask WhenSettledAsync() => WhenSettledAsync(client.Ended);
@@ -123,15 +124,13 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
             }
         }
 
-        if (_isBlocked)
-        {
-            _room.Set();
+        // Other connections and the consumers may have made room.
+        _room.Set();
 
-            // Nothing is read from a blocked client, so only a write shows that it has gone.
-            if (++_blockedTicks % TicksPerProbe == 0 && client.Outbox.Bytes == 0)
-            {
-                client.Outbox.SendHeartbeat();
-            }
+        // Nothing is read from a blocked client, so only a write shows that it has gone.
+        if (_isBlocked && ++_blockedTicks % TicksPerProbe == 0 && client.Outbox.Bytes == 0)
+        {
+            client.Outbox.SendHeartbeat();
         }
     }
 

@@ -17,6 +17,9 @@ internal sealed class Content(string exchange, string routingKey, BasicPropertie
 
     public ReadOnlyMemory<byte> Body => body;
 
+    /// <summary>The length of a large message whose body is only at the witnesses, or 0. Such a content serves only for routing.</summary>
+    public int MissingBodyBytes { get; set; }
+
     /// <summary>Further routing keys, from the headers CC and BCC.</summary>
     public IReadOnlyList<string> Copies { get; init; } = [];
 
@@ -26,7 +29,7 @@ internal sealed class Content(string exchange, string routingKey, BasicPropertie
     /// <summary>How many queued messages hold it. It changes under the state's lock.</summary>
     public int Holders { get; set; }
 
-    public int Bytes => Overhead + body.Length + properties.Bytes.Length
+    public int Bytes => Overhead + body.Length + MissingBodyBytes + properties.Bytes.Length
         + (Copies.Count == 0 ? 0 : Copies.Sum(key => 32 + (2 * key.Length))) + (Original?.Bytes - body.Length ?? 0);
 
     /// <summary>The property "expiration" in milliseconds, or null if it is missing or invalid.</summary>

@@ -70,7 +70,7 @@ internal sealed class MessageQueue : Declaration
     public bool Enqueue(QueuedMessage message, Content content, long arrivedAt)
     {
         _host.Scheduler.Effort++;
-        message.BodyBytes = Settings.BytesMax is null ? 0 : content.Body.Length;
+        message.BodyBytes = Settings.BytesMax is null ? 0 : content.Body.Length + content.MissingBodyBytes;
         message.Magnitude = (byte)(BitOperations.Log2((uint)content.Bytes - 1) + 1);
         long timeToLive = Math.Min(Settings.TimeToLiveMs ?? long.MaxValue, content.TimeToLiveMs ?? long.MaxValue);
         if (timeToLive != long.MaxValue && (message.ExpiresAt == 0 || arrivedAt + timeToLive < message.ExpiresAt))
@@ -82,13 +82,17 @@ internal sealed class MessageQueue : Declaration
         bool isRejected = Settings.Overflow != Overflow.DropHead && !_host.IsRecovering
             && (Store.Ready + 1 > Settings.LengthMax || Store.ReadyBytes + message.BodyBytes > Settings.BytesMax);
         Store.Add(message, (int)Math.Min(content.Properties.Priority, Settings.PriorityMax));
-        Store.Attach(message, content);
+        if (content.MissingBodyBytes == 0)
+        {
+            Store.Attach(message, content);
+        }
+
         _unsaved?.SaveIfNeeded();
         if (isRejected)
         {
             DeadLetters.Add(message, DeathCause.TooLong, mayForward: Settings.Overflow == Overflow.RejectAndDeadLetter);
         }
-        else if (Store.Ready == 1 && Consumers.Peek() is { } consumer)
+        else if (Store.Ready == 1 && message.Content is not null && Consumers.Peek() is { } consumer)
         {
             // A message that goes straight to a consumer does not wait, so not even a TTL of 0 stops it.
             Deliver(consumer, message);
@@ -218,7 +222,7 @@ internal sealed class MessageQueue : Declaration
         if (content is null)
         {
             message.Page.Store.SetState(message, MessageState.Gone);
-            _host.Events.OnDropped(this, 1, "the gateway can no longer decrypt it");
+            _host.Events.OnDropped(this, 1, "the gateway can no longer decrypt it, or its parts do not match their hashes");
         }
         else
         {

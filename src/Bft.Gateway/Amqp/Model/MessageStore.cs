@@ -1,3 +1,5 @@
+using Bft.Client;
+
 namespace Bft.Gateway.Amqp;
 
 /// <summary>The messages of one queue, by priority and age, and the contents that it keeps in memory.</summary>
@@ -46,6 +48,7 @@ internal sealed class MessageStore(VirtualHost host, long number, bool isSaved)
     public void Add(QueuedMessage message, int priority)
     {
         LaneOf(priority).Add(message);
+        CountHolder(message, 1);
         Count(message, 1);
     }
 
@@ -63,6 +66,7 @@ internal sealed class MessageStore(VirtualHost host, long number, bool isSaved)
         if (state == MessageState.Gone)
         {
             Detach(message);
+            CountHolder(message, -1);
         }
     }
 
@@ -91,6 +95,11 @@ internal sealed class MessageStore(VirtualHost host, long number, bool isSaved)
             if (page.IsEncoded)
             {
                 (Ready, ReadyBytes) = (Ready - page.Count, ReadyBytes - page.BodyBytes);
+                foreach (MessagePosition position in host.LargeBodies.IsAnyQueued ? page.Positions() : [])
+                {
+                    host.LargeBodies.Count(position, isSaved, -1);
+                }
+
                 page.Lane.Delete(page);
             }
             else
@@ -136,6 +145,14 @@ internal sealed class MessageStore(VirtualHost host, long number, bool isSaved)
         List<QueuedMessage> dropped = page.Messages.FindAll(message => message.State != MessageState.Gone && isDropped(message));
         dropped.ForEach(message => SetState(message, MessageState.Gone));
         return dropped.Count;
+    }
+
+    private void CountHolder(QueuedMessage message, int change)
+    {
+        if (host.LargeBodies.IsAnyQueued)
+        {
+            host.LargeBodies.Count(message.Position, isSaved, change);
+        }
     }
 
     private Lane LaneOf(int priority)

@@ -35,6 +35,7 @@ internal static class SavedTopology
         Dictionary<long, Declaration> declared =
             host.Topology.Exchanges.ToDictionary(one => one.Number, Declaration (one) => one);
         Each(SavedKind.Stream, (number, reader) => host.Streams.Restore(number, reader));
+        Each(SavedKind.LargeBody, host.LargeBodies.Restore);
         Each(SavedKind.Exchange, (number, reader) =>
         {
             Exchange exchange = new(number, reader.ReadString(), new(

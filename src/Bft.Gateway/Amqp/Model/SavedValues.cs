@@ -12,6 +12,7 @@ internal enum SavedKind
     DeletedQueue = 'd',
     Binding = 'b',
     Page = 'p',
+    LargeBody = 'l',
 }
 
 /// <summary>One virtual host's part of the gateway's certified state. docs/wire.md has the formats.</summary>

@@ -61,6 +61,7 @@ internal sealed class VirtualHost
         Streams = new StreamTable(Saved, topic);
         Topology = new Topology(this);
         Scheduler = new QueueScheduler(budget, Room, events);
+        LargeBodies = new LargeBodies(this);
         SavedTopology.Restore(this);
         HasCrashed = !Saved.IsClean;
         Saved.Mark(Saved.HasPosition, isClean: false);
@@ -82,6 +83,8 @@ internal sealed class VirtualHost
     public Topology Topology { get; }
 
     public QueueScheduler Scheduler { get; }
+
+    public LargeBodies LargeBodies { get; }
 
     /// <summary>The queues that need contents from the witnesses, in the order in which they asked.</summary>
     public OrderedDictionary<MessageQueue, bool> Starving { get; } = []; // bound: the queues
@@ -221,6 +224,18 @@ internal sealed class VirtualHost
     public void AddNeeds(TopicNeeds needs)
     {
         needs.AddFrom(Streams.Position);
+        foreach (MessagePosition part in LargeBodies.Needed)
+        {
+            if (needs.Messages.Count < ListedMessagesMax / 2)
+            {
+                needs.Messages.Add(part);
+            }
+            else
+            {
+                needs.AddFrom(part.Stream, part.Sequence);
+            }
+        }
+
         foreach (MessageStore store in Holders.SelectMany(queue => queue.Stores)
             .Where(store => store.Ready + store.Taken > 0).OrderBy(store => store.Ready + store.Taken))
         {
