@@ -68,10 +68,10 @@ internal static class SimCommand
             return ProveMode.RunAsync;
         }
 
-        if (sim.Get(SimOptions.Profile) == Profiles.Groups)
+        if (ModelRun.IsProfile(sim.Get(SimOptions.Profile)))
         {
-            SimInvocation.Refuse(sim.Get(SimOptions.PrintPlan), "--profile groups has no plans.");
-            return GroupsMode.RunAsync;
+            SimInvocation.Refuse(sim.Get(SimOptions.PrintPlan), $"--profile {sim.Get(SimOptions.Profile)} has no plans.");
+            return ModelMode.RunAsync;
         }
 
         if (sim.Get(SimOptions.PrintPlan))

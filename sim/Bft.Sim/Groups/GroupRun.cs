@@ -75,7 +75,7 @@ internal sealed class GroupRun
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            Checkers.Report(new GroupViolation("no-crash", "exception", $"A member threw an exception: {error}"));
+            Checkers.Report(new ModelViolation("no-crash", "exception", $"A member threw an exception: {error}"));
         }
 
         return this;

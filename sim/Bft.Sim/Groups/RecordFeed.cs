@@ -67,7 +67,7 @@ internal sealed class RecordFeed(GroupRun run, QueueMember member, JobTopic jobs
             bool isLive = s >= _history.Length || _next[s] >= _history[s];
             if (!member.OnMessage(stream.Messages[_next[s]].Message, isLive) && !run.Operator.WritesTo(stream))
             {
-                run.Checkers.Report(new GroupViolation("durability", "kept-progress", "A member took a whole record for malformed."));
+                run.Checkers.Report(new ModelViolation("durability", "kept-progress", "A member took a whole record for malformed."));
             }
         }
     }

@@ -9,6 +9,7 @@ internal static class Profiles
     public const string Exhaustive = "exhaustive";
 
     public const string Groups = "groups";
+    public const string Gateways = "gateways";
 
     public const string Releases = "releases";
 
@@ -44,11 +45,12 @@ internal static class Profiles
         (Restores, "all witnesses are restored from snapshots of different times, also between changes of committee"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
         (Groups, "consumer groups with crashes, stalls, retention and failing jobs; no witnesses are simulated"),
+        (Gateways, "gateways that take over from each other, with crashes, stalls, partitions, wrong clocks and liars"),
         (Exhaustive, "n = 4: all delivery orders and crashes of a small scope; takes no seeds"),
     ];
 
     /// <summary>The plan of a seed: the same on every machine.</summary>
-    /// <param name="name">One of <see cref="All"/>, but <see cref="Exhaustive"/> and <see cref="Groups"/>.</param>
+    /// <param name="name">One of <see cref="All"/>, but <see cref="Exhaustive"/>, <see cref="Groups"/> and <see cref="Gateways"/>.</param>
     /// <param name="seed">All chance.</param>
     /// <exception cref="ArgumentOutOfRangeException">There is no such profile.</exception>
     public static RunPlan Draw(string name, ulong seed)

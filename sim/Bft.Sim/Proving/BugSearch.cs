@@ -1,7 +1,6 @@
 #if PLANTED
 using System.Diagnostics;
 using Bft.Crypto;
-using Bft.Sim.Groups;
 
 namespace Bft.Sim;
 
@@ -27,23 +26,28 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
     /// <summary>The number of seeds that a search tries in each profile before it gives up.</summary>
     private const int Budget = 1000;
 
-    /// <summary>A run of a group takes a small fraction of the time of a cluster's.</summary>
-    private const int GroupBudget = 20 * Budget;
+    /// <summary>A run over modelled topics takes a small fraction of the time of a cluster's.</summary>
+    private const int ModelBudget = 20 * Budget;
 
     private static readonly string[] Rotation = ["swarm", "byzantine", "storage", "network", "liveness", "checkpoint-before-certificate", "certified-for-its-publisher-alone", "tiering", "committee",
         "committee-hidden-certificate", "committee-forgotten-stream", "committee-stolen-keys", Profiles.Directory, Profiles.Proofs,
         Profiles.UntilDone, Profiles.Restores];
 
-    private bool IsOfGroups => bug.StartsWith("group-", StringComparison.Ordinal);
+    private string? ModelProfile => bug.Split('-')[0] switch
+    {
+        "group" => Profiles.Groups,
+        "gateway" => Profiles.Gateways,
+        _ => null,
+    };
 
     /// <summary>One search from a first seed on; a bug is found when a run fails that passes without it.</summary>
     public BugProof Run(ulong first)
     {
         long began = Stopwatch.GetTimestamp();
-        int budget = IsOfGroups ? GroupBudget : Budget;
+        int budget = ModelProfile is not null ? ModelBudget : Budget;
 
         // Some bugs take hundreds of seeds in one profile, so the profile that found a bug last time is searched first.
-        string[][] rounds = IsOfGroups ? [[Profiles.Groups]]
+        string[][] rounds = ModelProfile is { } model ? [[model]]
             : bug.StartsWith("release-", StringComparison.Ordinal) || bug == "canary-one-owner" ? [[Profiles.Releases]]
             : RecordedRuns.Of(bug)?.Run.Profile is { } last ? [[last], Rotation]
             : [Rotation];
@@ -55,7 +59,7 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
                 {
                     if (Find(run) is { } checker)
                     {
-                        long? events = limits.Runs > 0 && !IsOfGroups ? new Shrinker(Perform, limits).Shrink(RequestOf(run))?.Events : null;
+                        long? events = limits.Runs > 0 && ModelProfile is null ? new Shrinker(Perform, limits).Shrink(RequestOf(run))?.Events : null;
                         return new BugProof(bug, i + 1, run, checker, events, Stopwatch.GetElapsedTime(began));
                     }
                 }
@@ -68,8 +72,8 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
     /// <summary>Returns the checker that finds the bug in a run. What it finds without the bug as well says nothing.</summary>
     public string? Find(SeededRun run) => WithBug(() => CheckerOf(run)) is { } checker && CheckerOf(run) is null ? checker : null;
 
-    private static string? CheckerOf(SeededRun run) => run.Profile == Profiles.Groups
-        ? new GroupRun(run.Seed).Run().Checkers.Violation?.Property
+    private static string? CheckerOf(SeededRun run) => ModelRun.IsProfile(run.Profile)
+        ? ModelRun.Perform(run.Profile, run.Seed).Violation?.Property
         : Sim.Run.Perform(RequestOf(run)).Violation?.Checker;
 
     private static RunRequest RequestOf(SeededRun run) =>

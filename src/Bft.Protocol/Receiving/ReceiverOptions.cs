@@ -42,7 +42,11 @@ public sealed record ReceiverOptions
     internal bool RequireQuorum { get; init; }
 
     /// <summary>Returns how many witnesses must hold a batch before it is delivered.</summary>
-    internal int HoldersMin(CommitteeSize size) => RequireQuorum ? size.Responsive : size.OneCorrect;
+    internal int HoldersMin(CommitteeSize size) =>
+#if PLANTED
+        Crypto.Planted.Is("gateway-reads-at-one-correct") ? size.OneCorrect :
+#endif
+        RequireQuorum ? size.Responsive : size.OneCorrect;
 
     /// <summary>What is wrong with these options, as a sentence that names the option; null when they are legal.</summary>
     public string? WhyIllegal() =>

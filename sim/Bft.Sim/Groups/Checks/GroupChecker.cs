@@ -2,12 +2,6 @@ using Bft.Messaging;
 
 namespace Bft.Sim.Groups;
 
-/// <summary>A property of a consumer group that did not hold.</summary>
-/// <param name="Checker">The name that decides the exit code.</param>
-/// <param name="Property">The property, as docs/testing.md lists it.</param>
-/// <param name="Text">What happened.</param>
-internal sealed record GroupViolation(string Checker, string Property, string Text);
-
 /// <summary>Checks one property. It is told of each event before the event enters the jobs' stories.</summary>
 /// <param name="run">The run.</param>
 /// <param name="checker">The name that decides the exit code.</param>
@@ -54,5 +48,5 @@ internal abstract class GroupChecker(GroupRun run, string checker, string proper
     protected bool IsConnected(HandlerCall call) => run.Checkers.IsConnected && call.Story.Generation == call.Process.Topic.Generation;
 
     protected void Fail(FormattableString text) =>
-        run.Checkers.Report(new GroupViolation(checker, property, FormattableString.Invariant($"At {NowMs} ms: ") + FormattableString.Invariant(text)));
+        run.Checkers.Report(new ModelViolation(checker, property, FormattableString.Invariant($"At {NowMs} ms: ") + FormattableString.Invariant(text)));
 }

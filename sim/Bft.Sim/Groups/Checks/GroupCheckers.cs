@@ -22,7 +22,7 @@ internal sealed class GroupCheckers
         ];
     }
 
-    public GroupViolation? Violation { get; private set; }
+    public ModelViolation? Violation { get; private set; }
 
     public List<ProcessLife> Processes { get; } = [];
 
@@ -49,7 +49,7 @@ internal sealed class GroupCheckers
     /// <summary>Whether every member has heard every record in time.</summary>
     public bool IsConnected => !_run.Plan.HasStalls && !HasMissedRecords;
 
-    public void Report(GroupViolation violation) => Violation ??= violation;
+    public void Report(ModelViolation violation) => Violation ??= violation;
 
     public void OnStarted(ProcessLife process) => Processes.Add(process);
 

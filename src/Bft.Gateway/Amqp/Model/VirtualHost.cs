@@ -145,7 +145,10 @@ internal sealed class VirtualHost
 
     /// <summary>Tells whether a run that crashed had the message, and may have passed it on.</summary>
     public bool MayRepeat(QueuedMessage message) =>
-        (HasCrashed && IsRecovering) || message.Sequence < message.Stream.RepeatsBelow;
+#if PLANTED
+        !Crypto.Planted.Is("gateway-marks-no-repeats") &&
+#endif
+        ((HasCrashed && IsRecovering) || message.Sequence < message.Stream.RepeatsBelow);
 
     /// <summary>Lets clients in. That may have to happen before the end is reached, because only they can make room.</summary>
     /// <param name="end">The topic's end at this start.</param>

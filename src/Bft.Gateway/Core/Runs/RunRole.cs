@@ -95,7 +95,11 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
     public bool IsSaved => _commits?.IsLastReadBack == true;
 
     /// <inheritdoc cref="Commits.BeforeSnapshot"/>
-    public Cursor? BeforeSnapshot => _commits?.BeforeSnapshot;
+    public Cursor? BeforeSnapshot =>
+#if PLANTED
+        Crypto.Planted.Is("gateway-releases-own-snapshot") ? Position.Copy() :
+#endif
+        _commits?.BeforeSnapshot;
 
     private static int WaitMs =>
 #if PLANTED
@@ -285,6 +289,9 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
     {
         bool isHeartbeatDue = now.MonotonicMs - _writtenAtMs >= RecordIntervalMs;
         bool needsRecord = (isStandby || _isProbed) && isHeartbeatDue;
+#if PLANTED
+        needsRecord &= !Crypto.Planted.Is("gateway-sends-no-heartbeats");
+#endif
         bool isCommitDue = needsRecord || store.IsWanted || now.MonotonicMs - _takenAtMs >= RecordIntervalMs;
         switch (Phase)
         {

@@ -44,19 +44,22 @@ internal sealed class StateReader(BftClient client, Topic topic)
         Reading reading = await ReadBackAsync(cancellationToken);
         await olderRunsOver.WaitAsync(cancellationToken);
         Cursor end = await FindEndAsync(cancellationToken);
-        if (!reading.End.Covers(end) && !await TryReadOnAsync(reading, end, cancellationToken))
+        if (!await TryReadOnAsync(reading, end, cancellationToken) || !reading.IsUsable)
         {
             reading = await ReadBackAsync(cancellationToken);
         }
 
-        return reading.History.IsComplete || (reading.History.Writer is null && !reading.HasGap)
-            ? reading.History.Restore()
-            : throw new FormatException("Retention has deleted its last snapshot.");
+        return reading.IsUsable ? reading.History.Restore() : throw new FormatException("Retention has deleted its last snapshot.");
     }
 
     /// <summary>Returns false if records have been deleted meanwhile.</summary>
     private async Task<bool> TryReadOnAsync(Reading reading, Cursor end, CancellationToken cancellationToken)
     {
+        if (reading.End.Covers(end))
+        {
+            return true;
+        }
+
         await foreach (TopicEvent next in ReadAsync(reading.End, end, cancellationToken))
         {
             if (next.Gaps.Count > 0 || next.Purge?.Streams.Count > 0)
@@ -112,5 +115,7 @@ internal sealed class StateReader(BftClient client, Topic topic)
         public StateHistory History { get; } = new();
 
         public bool HasGap { get; set; }
+
+        public bool IsUsable => History.IsComplete || (History.Writer is null && !HasGap);
     }
 }
