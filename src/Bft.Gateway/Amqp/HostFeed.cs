@@ -13,7 +13,6 @@ internal sealed class HostFeed : IHostEvents
     private const int EffortPerLock = 2 * QueueScheduler.EffortPerPump;
     private const int TickMs = 1000;
     private const int StartPollMs = 20;
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly Hub _hub;
     private readonly MessageMapping _mapping;
@@ -161,7 +160,7 @@ internal sealed class HostFeed : IHostEvents
                     _hub.Monitoring.OnReadFailed(Topic, error.Message);
                 }
 
-                await _hub.Time.PauseAsync(RetryDelay, cancellationToken);
+                await _hub.Time.PauseAsync(Retries.Delay(), cancellationToken);
             }
         }
     }

@@ -12,7 +12,6 @@ internal sealed class CatchUp
     private const int BufferBytes = 256 * 1024;
     private const int TurnMs = 10_000;
     private const int StallMs = 500;
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
     private readonly Hub _hub;
     private readonly Action _wake;
@@ -74,7 +73,7 @@ internal sealed class CatchUp
         catch (BftException error)
         {
             _hub.Monitoring.OnReadFailed(from.Topic, error.Message);
-            await _hub.Time.PauseAsync(RetryDelay, cancellationToken);
+            await _hub.Time.PauseAsync(Retries.Delay(), cancellationToken);
         }
 
         using (_hub.StateLock.Enter())
@@ -94,31 +93,41 @@ internal sealed class CatchUp
             Until = Until,
             KnownEnd = Until,
             QueueBytesMax = 2 << 20,
-            OnPurged = _hub.Topics.OnPurged,
             RequireQuorum = _hub.Options.RequiresQuorum(from.Topic),
         };
-        await using Subscription subscription = await _hub.Client.SubscribeAsync(from.Topic, options, cancellationToken);
-        List<Entry> part = [];
-        await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken))
+        await foreach (TopicEvent next in _hub.Client.FollowAsync(from.Topic, options, cancellationToken))
         {
-            for (int next = batch.FirstPosition; next < batch.Count; part.Clear())
+            if (next.Purge is { } purge)
             {
-                for (int bytes = 0; next < batch.Count && bytes < BufferBytes; bytes += part[^1].Bytes)
-                {
-                    part.Add(Entry.Of(batch[next++], _hub.Bus, _hub.Names));
-                }
-
-                await TakenAsync(cancellationToken);
-                using (_hub.StateLock.Enter())
-                {
-                    part.ForEach(_entries.Enqueue);
-                    _beganAt = Math.Min(_beganAt, _movedAt = _hub.Time.MonotonicMs);
-                    _wake();
-                }
+                _hub.Topics.OnPurged(purge);
+            }
+            else if (next.Batch is { } batch)
+            {
+                await HandOverAsync(batch, cancellationToken);
             }
         }
 
         await TakenAsync(cancellationToken);
+    }
+
+    private async Task HandOverAsync(DeliveredBatch batch, CancellationToken cancellationToken)
+    {
+        List<Entry> part = [];
+        for (int next = batch.FirstPosition; next < batch.Count; part.Clear())
+        {
+            for (int bytes = 0; next < batch.Count && bytes < BufferBytes; bytes += part[^1].Bytes)
+            {
+                part.Add(Entry.Of(batch[next++], _hub.Bus, _hub.Names));
+            }
+
+            await TakenAsync(cancellationToken);
+            using (_hub.StateLock.Enter())
+            {
+                part.ForEach(_entries.Enqueue);
+                _beganAt = Math.Min(_beganAt, _movedAt = _hub.Time.MonotonicMs);
+                _wake();
+            }
+        }
     }
 
     private Task TakenAsync(CancellationToken cancellationToken) =>

@@ -12,7 +12,6 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
     private const int EntriesPerLock = 32;
     private const int TurnMs = 2000;
     private const int QuietMs = 15;
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
     private CancellationTokenSource? _attempt;
     private bool _needsCheck;
@@ -79,7 +78,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
                     hub.Monitoring.OnReadFailed(feed.Topic, error.Message);
                 }
 
-                await hub.Time.PauseAsync(RetryDelay, attempt.Token);
+                await hub.Time.PauseAsync(Retries.Delay(), attempt.Token);
                 NeedCheck();
             }
             finally
@@ -161,9 +160,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
         idle.CancelAfter(StaysOpen ? Timeout.InfiniteTimeSpan : hub.Options.IdleTime);
         try
         {
-            // A deleted end of a stream brings no batch, so only a check moves the feed past it.
-            SubscriptionOptions options = new() { OnSkipped = _ => (_readAt, _needsCheck) = (hub.Time.MonotonicMs, true) };
-            await ReadAsync(options, StaysOpen ? null : idle, idle.Token);
+            await ReadAsync(new SubscriptionOptions(), StaysOpen ? null : idle, idle.Token);
         }
         catch (OperationCanceledException) when (idle.IsCancellationRequested && !turn.IsCancellationRequested)
         {
@@ -174,33 +171,57 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
     private async Task ReadAsync(SubscriptionOptions options, CancellationTokenSource? idle, CancellationToken cancellationToken)
     {
         Cursor start = hub.StateLock.Locked(feed.Head.Copy);
-        options = options with
-        {
-            StartAt = start,
-            QueueBytesMax = 4 << 20,
-            OnPurged = hub.Topics.OnPurged,
-            RequireQuorum = hub.Options.RequiresQuorum(feed.Topic),
-        };
-        await using Subscription subscription = await hub.Client.SubscribeAsync(feed.Topic, options, cancellationToken);
+        options = options with { StartAt = start, QueueBytesMax = 4 << 20, RequireQuorum = hub.Options.RequiresQuorum(feed.Topic) };
         Entry[] entries = new Entry[EntriesPerLock];
-        await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken))
+        await foreach (TopicEvent next in hub.Client.FollowAsync(feed.Topic, options, cancellationToken))
         {
-            for (int next = batch.FirstPosition, count; next < batch.Count; Array.Clear(entries))
+            if (next.Purge is { } purge)
             {
-                for (count = 0; count < entries.Length && next < batch.Count; count++)
-                {
-                    entries[count] = Entry.Of(batch[next++], hub.Bus, hub.Names, hub.NextNumber());
-                }
+                hub.Topics.OnPurged(purge);
+            }
+            else if (next.Batch is { } batch)
+            {
+                Add(batch, entries);
+                _readAt = hub.Time.MonotonicMs;
+                idle?.CancelAfter(hub.Options.IdleTime);
+            }
+            else if (next.Gaps.Count > 0)
+            {
+                Skip(next.Gaps);
+                _readAt = hub.Time.MonotonicMs;
+            }
+        }
+    }
 
-                using (hub.StateLock.Enter())
-                {
-                    _attempt!.Token.ThrowIfCancellationRequested();
-                    feed.Add(batch, entries.AsSpan(0, count));
-                }
+    private void Add(DeliveredBatch batch, Entry[] entries)
+    {
+        for (int next = batch.FirstPosition, count; next < batch.Count; Array.Clear(entries))
+        {
+            for (count = 0; count < entries.Length && next < batch.Count; count++)
+            {
+                entries[count] = Entry.Of(batch[next++], hub.Bus, hub.Names, hub.NextNumber());
             }
 
-            _readAt = hub.Time.MonotonicMs;
-            idle?.CancelAfter(hub.Options.IdleTime);
+            using (hub.StateLock.Enter())
+            {
+                _attempt!.Token.ThrowIfCancellationRequested();
+                feed.Add(batch, entries.AsSpan(0, count));
+            }
+        }
+    }
+
+    private void Skip(IReadOnlyList<SlotsSkipped> gaps)
+    {
+        Cursor floors = new(feed.Topic);
+        foreach (SlotsSkipped gap in gaps)
+        {
+            floors.Set(gap.Stream, new CursorPosition(gap.Floor));
+        }
+
+        using (hub.StateLock.Enter())
+        {
+            _attempt!.Token.ThrowIfCancellationRequested();
+            feed.MoveTo(floors);
         }
     }
 }

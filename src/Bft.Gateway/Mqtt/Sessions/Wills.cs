@@ -10,7 +10,6 @@ namespace Bft.Gateway;
 /// <remarks>A will stays saved until it is certified, so neither a crash nor a lost quorum leaves a dead device "online".</remarks>
 internal sealed class Wills(Hub hub, MessageMap messages)
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<string, Will> _delayed = new(StringComparer.Ordinal); // bound: the sessions
     private readonly Dictionary<string, Task> _last = new(StringComparer.Ordinal); // bound: the connections, and _sending
@@ -184,7 +183,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         {
             hub.Monitoring.OnRefused(
                 $"'{will.ClientId}'", $"Its will is not published yet, and will be tried again. {error.Message}");
-            await Task.Delay(RetryDelay, hub.Time, hub.Stopped);
+            await Task.Delay(Retries.Delay(), hub.Time, hub.Stopped);
             return false;
         }
     }
