@@ -119,59 +119,55 @@ internal sealed class GroupTopic : IProgressStore
             _passed.Clear();
         }
 
-        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task reading = ReadBatchesAsync(sink, start, head, over.Token);
-        try
+        // Snapshots make up for what retention deletes here, so the gaps are no news for the application.
+        SubscriptionOptions options = new() { StartAt = start, KnownEnd = head, ExpectsGaps = true };
+        await foreach (TopicEvent next in _client.FollowAsync(_topic, options, cancellationToken).ConfigureAwait(false))
         {
-            await (await Task.WhenAny(reading, PassAsync(head, over.Token)).ConfigureAwait(false)).ConfigureAwait(false);
-            sink.OnHistoryRead();
-            await (follows() ? reading : Task.CompletedTask).ConfigureAwait(false);
-        }
-        finally
-        {
-            await over.CancelAsync().ConfigureAwait(false);
-            await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            foreach (SlotsSkipped gap in next.Gaps)
+            {
+                sink.OnGap(StreamKey.Of(gap.Stream), gap.Floor.Value);
+                OnPassed(gap.Stream, gap.Floor);
+            }
+
+            if (next.Batch is { } batch)
+            {
+                OnBatch(sink, batch, isLive: batch.Sequence >= head.PositionOf(batch.Header.Id).Next);
+            }
+            else if (next.Purge is { } purge)
+            {
+                OnPurged(sink, purge);
+            }
+            else if (next.IsKnownEndReached)
+            {
+                sink.OnHistoryRead();
+                if (!follows())
+                {
+                    return;
+                }
+            }
         }
     }
 
-    private async Task ReadBatchesAsync(IRecordSink sink, Cursor? start, Cursor head, CancellationToken cancellationToken)
+    private void OnBatch(IRecordSink sink, DeliveredBatch batch, bool isLive)
     {
-        // Snapshots make up for what retention deletes here, so the gaps are no news for the application.
-        SubscriptionOptions options =
-            new() { StartAt = start, KnownEnd = head, OnSkipped = OnSkipped, OnPurged = OnPurged, ExpectsGaps = true };
-        Subscription records = await _client.SubscribeAsync(_topic, options, cancellationToken).ConfigureAwait(false);
-        await using (((IAsyncDisposable)records).ConfigureAwait(false))
+        StreamKey stream = StreamKey.Of(batch.Header.Id);
+        for (int index = 0; index < batch.Count; index++)
         {
-            await foreach (DeliveredBatch batch in records.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
-            {
-                (StreamKey stream, bool isLive) = (StreamKey.Of(batch.Header.Id), batch.Sequence >= head.PositionOf(batch.Header.Id).Next);
-                for (int index = 0; index < batch.Count; index++)
-                {
-                    Delivery next = batch[index];
-                    GroupMessage message = new(
-                        stream, batch.Sequence.Value, next.Message.Subject ?? "", next.Message.Payload, batch.BodyLength / batch.Count);
-                    sink.OnMessage(message, (next.Publisher, next.MessagePosition), isLive);
-                }
-
-                OnPassed(batch.Header.Id, batch.Sequence.Following);
-            }
+            Delivery next = batch[index];
+            GroupMessage message = new(
+                stream, batch.Sequence.Value, next.Message.Subject ?? "", next.Message.Payload, batch.BodyLength / batch.Count);
+            sink.OnMessage(message, (next.Publisher, next.MessagePosition), isLive);
         }
 
-        throw new ObjectDisposedException(nameof(BftClient));
+        OnPassed(batch.Header.Id, batch.Sequence.Following);
+    }
 
-        void OnPurged(TopicPurged purge)
+    private void OnPurged(IRecordSink sink, TopicPurged purge)
+    {
+        sink.OnPurged([.. purge.Streams.Select(StreamKey.Of)]);
+        lock (_gate)
         {
-            sink.OnPurged([.. purge.Streams.Select(StreamKey.Of)]);
-            lock (_gate)
-            {
-                purge.Streams.ToList().ForEach(stream => _passed.Remove(stream));
-            }
-        }
-
-        void OnSkipped(SlotsSkipped gap)
-        {
-            sink.OnGap(StreamKey.Of(gap.Stream), gap.Floor.Value);
-            OnPassed(gap.Stream, gap.Floor);
+            purge.Streams.ToList().ForEach(stream => _passed.Remove(stream));
         }
     }
 
