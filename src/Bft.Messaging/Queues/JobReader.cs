@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using Bft.Client;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -41,21 +40,32 @@ internal sealed class JobReader(
     /// <summary>Returns when it has met so many finished or paused jobs that it is faster to begin again after them.</summary>
     private async Task ReadAsync(Cursor start, int reading, CancellationToken cancellationToken)
     {
-        Gaps gaps = new();
-        SubscriptionOptions options = new()
+        SubscriptionOptions options = new() { StartAt = start, ExpectsGaps = true, QueueBytesMax = QueueBytesMax };
+        await foreach (TopicEvent next in bus.Client.FollowAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false))
         {
-            StartAt = start,
-            OnSkipped = gaps.Add,
-            ExpectsGaps = true,
-            OnPurged = streams.OnPurged,
-            QueueBytesMax = QueueBytesMax,
-        };
-        Subscription subscription = await bus.Client.SubscribeAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false);
-        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
-        {
-            using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            await RunBothAsync(ReadBatchesAsync(subscription, gaps, reading, over.Token), WatchGapsAsync(gaps, reading, over.Token), over)
-                .ConfigureAwait(false);
+            if (next.Purge is { } purge)
+            {
+                streams.OnPurged(purge);
+            }
+            else if (next.Batch is not { } batch)
+            {
+                await FillGapsAsync([.. next.Gaps], reading, cancellationToken).ConfigureAwait(false);
+            }
+            else if (streams.Admit(batch.Header))
+            {
+                streams.Note(batch.Header.Id, batch.Sequence.Following);
+                for (int index = batch.FirstPosition; index < batch.Count; index++)
+                {
+                    await FeedAsync(batch[index], reading, cancellationToken).ConfigureAwait(false);
+                }
+
+                shared.Wake();
+                Offset wanted = shared.Use(member => NextIn(StreamKey.Of(batch.Header.Id), member.Intake));
+                if (wanted.Sequence > batch.Sequence.Value + MessageFetcher.SeekBatches)
+                {
+                    return;
+                }
+            }
         }
     }
 
@@ -67,61 +77,9 @@ internal sealed class JobReader(
         await first.ConfigureAwait(false);
     }
 
-    private async Task ReadBatchesAsync(Subscription subscription, Gaps gaps, int reading, CancellationToken cancellationToken)
+    private async Task FillGapsAsync(List<SlotsSkipped> taken, int reading, CancellationToken cancellationToken)
     {
-        await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
-        {
-            if (!streams.Admit(batch.Header))
-            {
-                continue;
-            }
-
-            streams.Note(batch.Header.Id, batch.Sequence.Following);
-            await gaps.Turn.WaitAsync(cancellationToken).ConfigureAwait(false);
-            await FillGapsAsync(gaps, reading, cancellationToken).ConfigureAwait(false);
-            bool isPassed = batch.Sequence < gaps.Filled.GetValueOrDefault(batch.Header.Id);
-            for (int index = batch.FirstPosition; index < batch.Count && !isPassed; index++)
-            {
-                await FeedAsync(batch[index], reading, cancellationToken).ConfigureAwait(false);
-            }
-
-            gaps.Turn.Release();
-            shared.Wake();
-            Offset next = shared.Use(member => NextIn(StreamKey.Of(batch.Header.Id), member.Intake));
-            if (next.Sequence > batch.Sequence.Value + MessageFetcher.SeekBatches)
-            {
-                return;
-            }
-        }
-
-        throw new ObjectDisposedException(nameof(BftClient));
-    }
-
-    /// <summary>A gap at the end of a stream has no batch after it.</summary>
-    private async Task WatchGapsAsync(Gaps gaps, int reading, CancellationToken cancellationToken)
-    {
-        while (await gaps.Waiting.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
-        {
-            await gaps.Turn.WaitAsync(cancellationToken).ConfigureAwait(false);
-            await FillGapsAsync(gaps, reading, cancellationToken).ConfigureAwait(false);
-            gaps.Turn.Release();
-        }
-    }
-
-    private async Task FillGapsAsync(Gaps gaps, int reading, CancellationToken cancellationToken)
-    {
-        if (!gaps.Waiting.TryPeek(out _))
-        {
-            return;
-        }
-
-        List<SlotsSkipped> taken = [];
-        while (gaps.Waiting.TryRead(out SlotsSkipped? gap))
-        {
-            streams.Note(gap.Stream, gap.Floor);
-            taken.Add(gap);
-        }
-
+        taken.ForEach(gap => streams.Note(gap.Stream, gap.Floor));
         taken.RemoveAll(gap => !(PositionIn(gap.Stream) < new Offset(gap.Floor.Value, 0)));
         if (taken is [] || streams.Hold is not { } hold || await hold.FindCopiesAsync(cancellationToken).ConfigureAwait(false) is not { } parked)
         {
@@ -134,7 +92,6 @@ internal sealed class JobReader(
         foreach (SlotsSkipped gap in taken)
         {
             uncopied.Add(await FeedCopiesAsync(RangeOf(gap, PositionIn(gap.Stream)), parked, reading, cancellationToken).ConfigureAwait(false));
-            gaps.Filled[gap.Stream] = gap.Floor;
         }
 
         await store.CatchUpAsync(cancellationToken).ConfigureAwait(false);
@@ -250,23 +207,5 @@ internal sealed class JobReader(
             bus.Report(BusNoticeKind.Deleted, streams.Topic, position: null, FormattableString.Invariant(
                 $"Retention deleted the batches {gap.First.Value} to {gap.Floor.Value - 1} of the stream {gap.Stream} before all their jobs were finished."));
         }
-    }
-
-    /// <summary>The gaps of one reading. A failure ends the reading, so it need not give the turn back.</summary>
-#pragma warning disable CA1001 // A semaphore holds nothing unless its wait handle is used.
-    private sealed class Gaps
-#pragma warning restore CA1001
-    {
-        private readonly Channel<SlotsSkipped> _waiting = Channel.CreateUnbounded<SlotsSkipped>(); // bound: the subscription's queue
-
-        public ChannelReader<SlotsSkipped> Waiting => _waiting.Reader;
-
-        /// <summary>Keeps the jobs of batches and of gaps in order.</summary>
-        public SemaphoreSlim Turn { get; } = new(1);
-
-        /// <summary>The batches below these were replaced by their copies.</summary>
-        public Dictionary<StreamId, Sequence> Filled { get; } = []; // bound: the topic's streams
-
-        public void Add(SlotsSkipped gap) => _waiting.Writer.TryWrite(gap);
     }
 }
