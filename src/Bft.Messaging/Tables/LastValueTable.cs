@@ -4,6 +4,7 @@ using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Cursor = Bft.Protocol.Receiving.Cursor;
 
 namespace Bft.Messaging;
 
@@ -20,6 +21,7 @@ public sealed class LastValueTable : IAsyncDisposable
     private readonly Signal _advanced = new();
     private readonly Dictionary<PublicKey, Writer> _writers = []; // bound: the clients
     private readonly SortedDictionary<long, Written<Entry>> _byVersion = []; // bound: the entries of all writers
+    private readonly TaskCompletionSource _historyRead = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly StreamLinks _links = new();
     private readonly HashSet<StreamId> _gaps = []; // bound: the topic's streams
     private readonly HashSet<List<ReceivedMessage>> _watchers = []; // the purged values that each has still to report
@@ -235,13 +237,12 @@ public sealed class LastValueTable : IAsyncDisposable
             Purged = onPurged,
             NameOf = key => observer is null && bus.Client.HasDirectory() ? bus.Client.Cluster.NameOf(key) : null,
         };
-        HeadWatch head = new(await bus.Client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false));
+        Cursor head = await bus.Client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false);
         table._following =
             Task.Run(() => table.RunAsync(bus, topic, subjects is null ? null : new(subjects), head), CancellationToken.None);
         try
         {
-            Task reached = Task.WhenAny(head.Reached, table._following).Unwrap();
-            await bus.Client.ReachAsync(head.Head, reached, head.OnPurged, cancellationToken).ConfigureAwait(false);
+            await Task.WhenAny(table._historyRead.Task, table._following).Unwrap().WaitAsync(cancellationToken).ConfigureAwait(false);
             return table;
         }
         catch
@@ -256,7 +257,7 @@ public sealed class LastValueTable : IAsyncDisposable
             .Select(step => _byVersion.GetValueOrDefault(version + step)?.Value.Message).OfType<ReceivedMessage>()]
         : [.. _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value.Value.Message)];
 
-    private async Task RunAsync(MessageBus bus, Topic topic, SubjectFilter? filter, HeadWatch head)
+    private async Task RunAsync(MessageBus bus, Topic topic, SubjectFilter? filter, Cursor head)
     {
         try
         {
@@ -274,65 +275,79 @@ public sealed class LastValueTable : IAsyncDisposable
     }
 
     /// <summary>The filter is applied here, because the marks of rounds have no subject and the head needs every batch.</summary>
-    private async Task FollowAsync(MessageBus bus, Topic topic, SubjectFilter? filter, HeadWatch head)
+    private async Task FollowAsync(MessageBus bus, Topic topic, SubjectFilter? filter, Cursor head)
     {
         HashSet<PublicKey> nameless = []; // bound: the topic's publishers
 
         // A claimed time can come while nothing is published, and a watcher must then learn of the change.
         ITimer ticks = _time.CreateTimer(_ => Advance(), null, Tick, Tick);
         await using ConfiguredAsyncDisposable ticking = ticks.ConfigureAwait(false);
-        Subscription subscription = await bus.Client.SubscribeAsync(
-            topic, new() { KnownEnd = head.Head, OnSkipped = OnSkipped, OnPurged = OnPurged },
-            _ending.Token).ConfigureAwait(false);
-        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+        await foreach (TopicEvent next in bus.Client.FollowAsync(topic, new() { KnownEnd = head }, _ending.Token).ConfigureAwait(false))
         {
-            await foreach (Delivery delivery in subscription.WithCancellation(_ending.Token).ConfigureAwait(false))
+            foreach (SlotsSkipped gap in next.Gaps)
             {
-                await LearnNameAsync(delivery).ConfigureAwait(false);
-                if (delivery.Position == delivery.Batch.FirstPosition && StreamLink.Of(delivery.Batch) is { } link)
-                {
-                    lock (_gate)
-                    {
-                        _links.Add(link);
-                    }
-                }
+                OnSkipped(gap);
+            }
 
-                ReceivedMessage message = MessageDecoder.DecodeWhole(bus, delivery);
-                if (message.Envelope.Part is null && (message.Envelope.Round is not null || filter?.Matches(message.Subject) != false)
-                    && Take(message, delivery) is { } reason)
-                {
-                    bus.ReportSkipped(BusNoticeKind.NotInTable, message, reason);
-                }
-
-                if (delivery.Position == delivery.Batch.LastPosition)
-                {
-                    OnPassed(delivery.Stream, delivery.Sequence.Following);
-                    head.OnPassed(delivery.Stream, delivery.Sequence.Following);
-                }
+            if (next.Batch is { } batch)
+            {
+                await LearnNameAsync(batch).ConfigureAwait(false);
+                OnBatch(bus, batch, filter);
+            }
+            else if (next.Purge is { } purge)
+            {
+                OnPurged(purge);
+            }
+            else if (next.IsKnownEndReached)
+            {
+                _historyRead.SetResult();
             }
         }
 
         // An unknown key may continue a rotated one. One reading of the directory names all writers up to the head.
-        ValueTask LearnNameAsync(in Delivery delivery) =>
-            Observer is null && NameOf(delivery.Publisher) is null && nameless.Add(delivery.Publisher)
-            && (nameless.Count == 1 || delivery.Sequence >= head.Head.PositionOf(delivery.Stream).Next)
-                ? bus.LearnSenderAsync(delivery.Publisher, _ending.Token)
+        ValueTask LearnNameAsync(DeliveredBatch batch) =>
+            Observer is null && NameOf(batch.Header.Publisher) is null && nameless.Add(batch.Header.Publisher)
+            && (nameless.Count == 1 || batch.Sequence >= head.PositionOf(batch.Header.Id).Next)
+                ? bus.LearnSenderAsync(batch.Header.Publisher, _ending.Token)
                 : default;
+    }
 
-        void OnSkipped(SlotsSkipped gap)
+    private void OnBatch(MessageBus bus, DeliveredBatch batch, SubjectFilter? filter)
+    {
+        if (StreamLink.Of(batch) is { } link)
         {
             lock (_gate)
             {
-                _gaps.Add(gap.Stream);
-                foreach (Writer writer in _writers.Values)
-                {
-                    (writer.IsInRound, writer.HasWholeRound) = (false, false);
-                }
+                _links.Add(link);
             }
-
-            OnPassed(gap.Stream, gap.Floor);
-            head.OnPassed(gap.Stream, gap.Floor);
         }
+
+        for (int index = 0; index < batch.Count; index++)
+        {
+            Delivery delivery = batch[index];
+            ReceivedMessage message = MessageDecoder.DecodeWhole(bus, delivery);
+            if (message.Envelope.Part is null && (message.Envelope.Round is not null || filter?.Matches(message.Subject) != false)
+                && Take(message, delivery) is { } reason)
+            {
+                bus.ReportSkipped(BusNoticeKind.NotInTable, message, reason);
+            }
+        }
+
+        OnPassed(batch.Header.Id, batch.Sequence.Following);
+    }
+
+    private void OnSkipped(SlotsSkipped gap)
+    {
+        lock (_gate)
+        {
+            _gaps.Add(gap.Stream);
+            foreach (Writer writer in _writers.Values)
+            {
+                (writer.IsInRound, writer.HasWholeRound) = (false, false);
+            }
+        }
+
+        OnPassed(gap.Stream, gap.Floor);
     }
 
     private Writer? WriterOf(PublicKey key) => _writers.GetValueOrDefault(key)

@@ -172,10 +172,35 @@ public sealed class DirectoryPurgeTests : DirectoryTest
         Cursor head = await ann.Client.GetHeadAsync(new Topic(Jobs), Limit);
         await PurgeAsync(Jobs);
 
-        HeadWatch watch = new(head);
-        await ann.Client.ReachAsync(head, watch.Reached, watch.OnPurged, Limit);
+        await ann.Client.FollowAsync(head.Topic, new() { KnownEnd = head }, Limit).FirstAsync(next => next.IsKnownEndReached, Limit);
+        TaskCompletionSource reached = new();
+        await ann.Client.ReachAsync(head, reached.Task, _ => reached.TrySetResult(), Limit);
         Assert.Equal(
             [job], await new MessageFetcher(new TopicStreams(ann.Client, head.Topic)).FetchAsync([job], _ => { }, Limit));
+    }
+
+    [Fact]
+    public async Task A_follower_gets_the_known_end_and_a_purge_between_the_batches()
+    {
+        MessageBus ann = Start("ann");
+        await PublishAsync(ann, "old");
+        Cursor head = await ann.Client.GetHeadAsync(new Topic(Jobs), Limit);
+        List<string> seen = [];
+        await foreach (TopicEvent next in ann.Client.FollowAsync(head.Topic, new() { KnownEnd = head }, Limit))
+        {
+            seen.Add(next.Batch is { } batch ? MessageDecoder.DecodeWhole(ann, batch[0]).GetText() : next.Purge is null ? "end" : "purge");
+            if (next.IsKnownEndReached)
+            {
+                await PurgeAsync(Jobs);
+                await PublishAsync(ann, "new");
+            }
+            else if (seen[^1] == "new")
+            {
+                break;
+            }
+        }
+
+        Assert.Equal(["old", "end", "purge", "new"], seen.Distinct());
     }
 
     [Fact]
