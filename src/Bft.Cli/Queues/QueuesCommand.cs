@@ -20,7 +20,11 @@ internal static class QueuesCommand
     public static Command Create() => new Subcommand(
         "queues", "List the gateways' AMQP queues, with their messages and consumers.", RunAsync)
     {
-        Takes = [GatewayName, Options.Cluster, Options.Identity, Connection.AnswerTime, .. HostOptions.OfClient],
+        Takes =
+        [
+            GatewayName, Options.Cluster, Options.Identity, Connection.AnswerTime, .. HostOptions.OfClient,
+            ImportCommand.Create(), PurgeCommand.Create(),
+        ],
         Examples = """
             Examples:
               bft queues
