@@ -35,6 +35,6 @@ public sealed partial class RuleTests
         Assert.DoesNotContain(named, id => !page.Contains($"**{id}**", StringComparison.Ordinal));
     }
 
-    [GeneratedRegex(@"//.*?\b(?<id>[PWCRSE]\d{1,2})\b")]
+    [GeneratedRegex(@"//.*?\b(?<id>[PWCRSEG]\d{1,2})\b")]
     private static partial Regex RuleId();
 }

@@ -113,6 +113,8 @@ gateway:
   enabled: false
   # The name of a Secret with identity.key. No other process may use that key.
   keySecret: bft-gateway
+  # Runs two pods, of which one is active and ready. An upgrade then reaches a pod only when you delete it.
+  standby: false
   topics: []
   root: ""
   # The AMQP virtual hosts, such as {name: /, topic: jobs}. Without one, the gateway does not serve AMQP.

@@ -12,6 +12,7 @@ internal sealed class Mailboxes(Hub hub)
     private static readonly TimeSpan OpenTimeout = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
+    private readonly InboxProgress _progress = new(hub.State);
     private readonly TaskCompletionSource _hasRead = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Channel<ReceivedMessage>? _inbox; // holds the oldest message until it is acknowledged
     private TaskCompletionSource _stopFilling = new();
@@ -95,11 +96,13 @@ internal sealed class Mailboxes(Hub hub)
         await (!http.Request.Flag("reply") ? message.AckAsync(cancellationToken)
             : message.Envelope is { Type: MessageType.Request, Id: not null } ? message.ReplyAsync(http.Request.Message(body), cancellationToken)
             : throw new Problem(409, "The message is not a request, so it cannot be answered."));
+        Task saved = hub.StateLock.Locked(() => _progress.SaveAsync(message.Position));
         lock (_gate)
         {
             _ = inbox.TryPeek(out ReceivedMessage? oldest) && oldest == message && inbox.TryRead(out _);
         }
 
+        await saved.WaitAsync(cancellationToken);
         http.Response.StatusCode = StatusCodes.Status204NoContent;
     }
 
@@ -170,6 +173,12 @@ internal sealed class Mailboxes(Hub hub)
         {
             await foreach (ReceivedMessage message in messages.WithCancellation(cancellationToken))
             {
+                if (hub.StateLock.Locked(() => _progress.Covers(message.Position)))
+                {
+                    await message.AckAsync(cancellationToken);
+                    continue;
+                }
+
                 await inbox.WriteAsync(message, cancellationToken);
                 _hasRead.TrySetResult();
             }

@@ -146,7 +146,7 @@ public sealed class EventStreamTests(GatewayCluster cluster)
         }
     }
 
-    private static Task<(string Id, JsonElement Data)[]> ReadAsync(LocalGateway gateway, string path, int count) =>
+    internal static Task<(string Id, JsonElement Data)[]> ReadAsync(LocalGateway gateway, string path, int count) =>
         ReadAsync(gateway.Http, path, count);
 
     private static async Task<(string Id, JsonElement Data)[]> ReadAsync(HttpClient http, string path, int count)

@@ -30,6 +30,9 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
     /// <summary>The key of a client of the directory, which the gateway then uses instead.</summary>
     public string? KeyFile { get; init; }
 
+    /// <summary>A data directory other than that of the key.</summary>
+    public string? DataDirectory { get; init; }
+
     public int MqttPort { get; private set; }
 
     public int AmqpPort { get; private set; }
@@ -61,7 +64,8 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
         IPEndPoint any = new(IPAddress.Loopback, 0);
         GatewayOptions options = change(new() { Topics = [new Topic(name)], Mqtt = any, Http = any, Log = _log });
         int starts = Starts().Count;
-        _client = KeyFile is null ? cluster.Connect(name) : BftClient.Connect(cluster.ClusterFilePath, KeyFile);
+        BftClientOptions files = BftClientOptions.FromFiles(cluster.ClusterFilePath, KeyFile ?? cluster.KeyFileOf(name));
+        _client = BftClient.Connect(DataDirectory is null ? files : files with { DataDirectory = DataDirectory });
         _stop = new CancellationTokenSource();
         _client.Reload(settings ?? _client.Cluster);
         _running = GatewayHost.RunAsync(_client, options, _stop.Token);
@@ -83,13 +87,19 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
     {
         if (_stop is not null)
         {
-            Http.Dispose();
+            Http?.Dispose();
             await _stop.CancelAsync();
             await _running.WaitAsync(Deadline);
             await _client.DisposeAsync();
             _stop = null;
         }
     }
+
+    /// <summary>Makes another gateway with the same key and settings, and a disk of its own.</summary>
+    public LocalGateway Twin(bool isStandby) => new(cluster, name, options => change(options) with { IsStandby = isStandby })
+    {
+        DataDirectory = Path.Combine(Path.GetDirectoryName(cluster.ClusterFilePath)!, $"twin-{Guid.NewGuid():n}"),
+    };
 
     public async Task RestartAsync()
     {

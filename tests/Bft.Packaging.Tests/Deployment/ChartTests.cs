@@ -112,6 +112,17 @@ public sealed class ChartTests
     }
 
     [ProgramFact("helm")]
+    public async Task With_a_standby_the_service_leads_only_to_the_ready_one_of_two_gateways()
+    {
+        JsonNode[] manifests = await Chart.RenderAsync(Chart.Everything, "--set=gateway.standby=true");
+
+        JsonNode gateway = manifests.Find("StatefulSet", "bft-gateway");
+        Assert.Contains("--standby", gateway.Text("spec.template.spec.containers.0.args"), StringComparison.Ordinal);
+        Assert.Equal(("2", "OnDelete"), (gateway.Text("spec.replicas"), gateway.Text("spec.updateStrategy.type")));
+        Assert.Null(manifests.Find("Service", "bft-gateway").At("spec.publishNotReadyAddresses"));
+    }
+
+    [ProgramFact("helm")]
     public async Task A_new_cluster_file_restarts_the_gateway_and_no_witness()
     {
         JsonNode[] before = await Chart.RenderAsync(Chart.Trial, $"--set-file=cluster.file={ExampleCluster}");

@@ -15,7 +15,14 @@ metadata:
   name: {{ .Release.Name }}-gateway
   labels: {{- include "bft.labels" $component | nindent 4 }}
 spec:
+  {{- if $gateway.standby }}
+  replicas: 2
+  # The standby is never ready, so a rolling update and `helm --wait` would wait for it for ever.
+  updateStrategy:
+    type: OnDelete
+  {{- else }}
   replicas: 1
+  {{- end }}
   serviceName: {{ .Release.Name }}-gateway-pods
   # With the default policy, an upgrade would not replace a gateway that is not ready.
   podManagementPolicy: Parallel
@@ -29,6 +36,14 @@ spec:
       {{- end }}
     spec:
       {{- include "bft.pod" . | nindent 6 }}
+      {{- if $gateway.standby }}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "bft.selector" $component | nindent 14 }}
+      {{- end }}
       containers:
         - name: gateway
           {{- include "bft.container" . | nindent 10 }}
@@ -39,6 +54,9 @@ spec:
             - --identity=/etc/bft/keys/identity.key
             - --key-permissions=relaxed
             - --data=/var/lib/bft/data
+            {{- if $gateway.standby }}
+            - --standby
+            {{- end }}
             - --mqtt={{ $host }}:1883
             - --http={{ $host }}:8080
             {{- if $gateway.vhosts }}
@@ -130,8 +148,10 @@ metadata:
   {{- end }}
 spec:
   type: {{ $gateway.service.type }}
+  {{- if not $gateway.standby }}
   # There is no other gateway to turn to, and without a quorum this one still serves readers and explains errors.
   publishNotReadyAddresses: true
+  {{- end }}
   selector: {{- include "bft.selector" $component | nindent 4 }}
   ports:
     - {name: mqtt, port: {{ int $gateway.service.mqttPort }}, targetPort: mqtt, appProtocol: tcp}

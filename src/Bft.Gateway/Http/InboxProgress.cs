@@ -1,0 +1,46 @@
+using Bft.Client;
+using Bft.Protocol.Model;
+
+namespace Bft.Gateway;
+
+/// <summary>The last mail of each stream that was acknowledged over HTTP. Callers must hold the state's lock.</summary>
+/// <remarks>The inbox's cursor is on one process's disk, so a standby needs this to pass over what another has finished.</remarks>
+internal sealed class InboxProgress
+{
+    private const string Kind = "inbox";
+
+    /// <summary>The stream that has been quiet for longest is forgotten, so a standby may repeat its mail.</summary>
+    private const int StreamsMax = 4096;
+
+    private readonly OrderedDictionary<StreamId, MessagePosition> _last = []; // bound: StreamsMax
+    private readonly StateStore _state;
+
+    public InboxProgress(StateStore state)
+    {
+        _state = state;
+        state.Load<string>(Kind, (_, text) =>
+        {
+            MessagePosition last = MessagePosition.TryParse(text, out MessagePosition saved)
+                ? saved
+                : throw new FormatException("It is no position.");
+            _last[last.Stream] = last;
+        });
+    }
+
+    public bool Covers(MessagePosition mail) => _last.TryGetValue(mail.Stream, out MessagePosition last)
+        && (mail.Sequence < last.Sequence || (mail.Sequence == last.Sequence && mail.Index <= last.Index));
+
+    /// <summary>Completes when every later start knows of the acknowledgement.</summary>
+    public Task SaveAsync(MessagePosition mail)
+    {
+        if (!_last.Remove(mail.Stream) && _last.Count >= StreamsMax)
+        {
+            _state.Put(Kind, _last.GetAt(0).Key.ToString(), null);
+            _last.RemoveAt(0);
+        }
+
+        _last.Add(mail.Stream, mail);
+        _state.Put(Kind, mail.Stream.ToString(), mail.ToString());
+        return _state.SaveAsync();
+    }
+}
