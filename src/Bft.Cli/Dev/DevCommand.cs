@@ -8,7 +8,6 @@ using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Gateway;
-using Bft.Gateway.Amqp;
 using Bft.Node;
 using Bft.Protocol.Model;
 

@@ -38,7 +38,8 @@ internal static class ImportCommand
         {
             int done = 0, count = all.Count(one => one is { Obstacle: null });
             await using ProgressLine progress = new(session, () => $"{Amounts.Number(done)} of {Amounts.Number(count)} declared");
-            foreach (IGrouping<string, Definition> vhost in all.Where(one => one.Obstacle is null).GroupBy(one => one.Vhost ?? usual))
+            foreach (IGrouping<string, Definition> vhost in
+                all.Where(one => one.Obstacle is null).GroupBy(one => one.Vhost ?? usual, StringComparer.Ordinal))
             {
                 await DeclareAsync(session, vhost, () => done++);
             }

@@ -1,7 +1,4 @@
-using Bft.Client;
 using Bft.Configuration;
-using Bft.Messaging;
-using Bft.Protocol.Model;
 
 namespace Bft.Gateway.Amqp;
 

@@ -1,6 +1,5 @@
 using Bft.Client;
 using Bft.Crypto;
-using Bft.Protocol.Model;
 
 namespace Bft.Gateway.Amqp;
 

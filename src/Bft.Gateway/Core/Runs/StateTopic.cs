@@ -1,7 +1,6 @@
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Messaging;
-using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
