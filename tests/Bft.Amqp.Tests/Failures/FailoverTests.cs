@@ -47,7 +47,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
         output.WriteLine($"Pauses in seconds: {string.Join(' ', pauses.Select(pause => $"{pause:F1}"))}");
     }
 
-    private static Task KillAsync(ChildProcess gateway)
+    private static Task<int> KillAsync(ChildProcess gateway)
     {
         gateway.Kill();
         return gateway.EndedAsync();
