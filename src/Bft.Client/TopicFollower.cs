@@ -32,7 +32,8 @@ public static class TopicFollower
     /// <exception cref="SubscriptionException">The topic cannot be read any further.</exception>
     /// <exception cref="ObjectDisposedException">The client was disposed.</exception>
     public static async IAsyncEnumerable<TopicEvent> FollowAsync(
-        this BftClient client, Topic topic, SubscriptionOptions options, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+        this BftClient client, Topic topic, SubscriptionOptions options,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(client);
         ArgumentNullException.ThrowIfNull(options);

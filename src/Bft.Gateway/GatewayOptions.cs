@@ -118,6 +118,7 @@ internal sealed record GatewayOptions
         : (Users is null || (Certificates is null && !AllowsPlaintext))
             && new[] { Mqtt, Http, Amqp }.FirstOrDefault(at => at is not null && !IPAddress.IsLoopback(at.Address)) is { } open
             ? $"{open} is not a loopback address, and every client would act with the gateway's key. "
-                + (AllowsPlaintext ? "Add --users." : "Add --tls-cert, --tls-key and --users. In a private network, --no-tls can replace the first two.")
+                + (AllowsPlaintext ? "Add --users."
+                    : "Add --tls-cert, --tls-key and --users. In a private network, --no-tls can replace the first two.")
         : null;
 }

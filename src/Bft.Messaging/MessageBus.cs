@@ -284,7 +284,8 @@ public sealed partial class MessageBus : IAsyncDisposable
     {
         Sealer sealer = await SealerAsync(topic, options, null, cancellationToken).ConfigureAwait(false);
         Message manifest = await LargeSender.SendPartsAsync(
-            Publishers, topic, content, EnvelopeOf(options), With(template, options), sealer, progress, cancellationToken).ConfigureAwait(false);
+            Publishers, topic, content, EnvelopeOf(options), With(template, options), sealer,
+            progress, cancellationToken).ConfigureAwait(false);
         return await Publishers.PublishAsync(topic, manifest, cancellationToken).ConfigureAwait(false);
     }
 

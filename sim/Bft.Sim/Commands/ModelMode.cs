@@ -23,10 +23,12 @@ internal static class ModelMode
 
         int code = totals.Violation is { } violation ? ExitCodes.Of(violation.Checker) : sim.Interruption.Code ?? (int)ExitCode.Ok;
         sim.Say(totals.Describe());
-        sim.Say(totals.Violation is { } failure ? $"Seed {totals.Seed} failed the check {failure.Property}. {failure.Text}" : "Every check held.");
+        sim.Say(totals.Violation is { } failure
+            ? $"Seed {totals.Seed} failed the check {failure.Property}. {failure.Text}" : "Every check held.");
         if (sim.IsJson)
         {
-            await Console.Out.WriteLineAsync(JsonSerializer.Serialize(new { profile, totals = totals.ToJson(), exitCode = code }, JsonSerializerOptions.Web));
+            await Console.Out.WriteLineAsync(JsonSerializer.Serialize(
+                new { profile, totals = totals.ToJson(), exitCode = code }, JsonSerializerOptions.Web));
         }
 
         return code;
@@ -41,7 +43,8 @@ internal static class ModelMode
         for (totals.Seed = seeds.First; ; totals.Seed++)
         {
             totals.Add(ModelRun.Perform(profile, totals.Seed));
-            if (totals.Seed == seeds.Last || totals.Violation is not null || sim.Interruption.Code is not null || clock.Elapsed > sim.Get(SimOptions.Time))
+            if (totals.Seed == seeds.Last || totals.Violation is not null
+                || sim.Interruption.Code is not null || clock.Elapsed > sim.Get(SimOptions.Time))
             {
                 return;
             }

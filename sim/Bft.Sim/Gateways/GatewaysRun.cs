@@ -6,7 +6,7 @@ using Bft.Protocol.Membership;
 namespace Bft.Sim.Gateways;
 
 /// <summary>One seeded run of two or three gateways with one key: the real role and queues, over modelled witnesses.</summary>
-/// <remarks>Faults come first. Then one gateway must serve soon and stay active, and at last it must deliver all that was confirmed.</remarks>
+/// <remarks>Faults come first. Then one gateway must serve soon, stay active, and deliver all that was confirmed.</remarks>
 internal sealed class GatewaysRun
 {
     public const int PlacesMax = 3;
@@ -153,7 +153,8 @@ internal sealed class GatewaysRun
         {
             if (Random.Next(HasFaults ? 30 : 2) == 0)
             {
-                _gateways[machine.Place] = new SimulatedGateway(this, machine, isStandby: AreAllStandbys || !HasFaults || Random.Next(2) == 0);
+                _gateways[machine.Place] =
+                    new SimulatedGateway(this, machine, isStandby: AreAllStandbys || !HasFaults || Random.Next(2) == 0);
             }
 
             return;
@@ -177,7 +178,8 @@ internal sealed class GatewaysRun
     {
         if (Ledger.LastTakeOverMs > ServingFromMs || Ledger.LastConfirmMs < ServingFromMs)
         {
-            Ledger.Fail("failover", $"The last takeover was at {Ledger.LastTakeOverMs} ms, and the last confirm at {Ledger.LastConfirmMs} ms.");
+            Ledger.Fail("failover",
+                $"The last takeover was at {Ledger.LastTakeOverMs} ms, and the last confirm at {Ledger.LastConfirmMs} ms.");
         }
 
         if (_gateways.Where(gateway => gateway?.Broker?.IsServing == true).ToArray() is [{ } active])

@@ -109,7 +109,8 @@ internal sealed class SimulatedClients
             case >= 0 and < 10:
                 int id = _run.NextId();
                 _unrouted.Add(id);
-                _unsent.Enqueue(new Content(Exchange, "", BasicProperties.None, Encoding.ASCII.GetBytes(id.ToString(CultureInfo.InvariantCulture))));
+                _unsent.Enqueue(new Content(
+                    Exchange, "", BasicProperties.None, Encoding.ASCII.GetBytes(id.ToString(CultureInfo.InvariantCulture))));
                 break;
             case 10 or 11:
                 Declare(FormattableString.Invariant($"q{_run.NextId()}"));

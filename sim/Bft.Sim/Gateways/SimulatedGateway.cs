@@ -95,7 +95,8 @@ internal sealed class SimulatedGateway
         if (_read is not null && _run.Random.Next(4) > 0)
         {
             _run.State.Read(Machine.Place, _read, (stream, index) => Role.OnBatch(
-                new Slot(stream.Id, new Sequence((ulong)index)), stream.Deleted.Contains(index) ? [] : [stream.Messages[index]], Machine.Now));
+                new Slot(stream.Id, new Sequence((ulong)index)),
+                stream.Deleted.Contains(index) ? [] : [stream.Messages[index]], Machine.Now));
         }
     }
 

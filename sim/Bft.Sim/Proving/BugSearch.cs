@@ -59,7 +59,8 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
                 {
                     if (Find(run) is { } checker)
                     {
-                        long? events = limits.Runs > 0 && ModelProfile is null ? new Shrinker(Perform, limits).Shrink(RequestOf(run))?.Events : null;
+                        long? events = limits.Runs > 0 && ModelProfile is null
+                            ? new Shrinker(Perform, limits).Shrink(RequestOf(run))?.Events : null;
                         return new BugProof(bug, i + 1, run, checker, events, Stopwatch.GetElapsedTime(began));
                     }
                 }

@@ -21,9 +21,11 @@ internal sealed record ModelRun(ModelViolation? Violation, (string Name, long Co
 
     private static ModelRun Of(GroupRun run) => new(
         run.Checkers.Violation,
-        [("crashes", run.Crashes), ("deliveries", run.Checkers.Deliveries), ("repeats", run.Checkers.Repeats), ("dead letters", run.Checkers.DeadLetters)]);
+        [("crashes", run.Crashes), ("deliveries", run.Checkers.Deliveries),
+            ("repeats", run.Checkers.Repeats), ("dead letters", run.Checkers.DeadLetters)]);
 
     private static ModelRun Of(GatewaysRun run) => new(
         run.Ledger.Violation,
-        [("crashes", run.Crashes), ("takeovers", run.Ledger.TakeOvers), ("confirms", run.Ledger.Confirms), ("repeats", run.Ledger.Repeats)]);
+        [("crashes", run.Crashes), ("takeovers", run.Ledger.TakeOvers), ("confirms", run.Ledger.Confirms),
+            ("repeats", run.Ledger.Repeats)]);
 }

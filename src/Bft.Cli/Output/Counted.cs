@@ -20,5 +20,6 @@ internal static class Counted
     /// <summary>"1 dead letter", "12 dead letters".</summary>
     public static string DeadLetters(long count) => Of(count, "dead letter", "dead letters");
 
-    public static string Of(long count, string one, string many) => string.Create(CultureInfo.InvariantCulture, $"{count:N0} {(count == 1 ? one : many)}");
+    public static string Of(long count, string one, string many) =>
+        string.Create(CultureInfo.InvariantCulture, $"{count:N0} {(count == 1 ? one : many)}");
 }

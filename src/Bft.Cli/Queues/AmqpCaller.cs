@@ -31,7 +31,8 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
     /// <summary>Whether the last refusal was of the login or the virtual host, so that no call can succeed.</summary>
     public bool IsShutOut { get; private set; }
 
-    public static string VhostOf(Session session) => UrlOf(session).AbsolutePath is { Length: > 1 } path ? Uri.UnescapeDataString(path[1..]) : "/";
+    public static string VhostOf(Session session) =>
+        UrlOf(session).AbsolutePath is { Length: > 1 } path ? Uri.UnescapeDataString(path[1..]) : "/";
 
     /// <summary>Begins a method of the class exchange or queue with its first name.</summary>
     public static FieldWriter Begin(Method method, string name) => Begin(method).U16(0).ShortText(WireText.FromUnicode(name));
@@ -86,7 +87,8 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
 
     /// <summary>The error does not repeat the URL, which may hold a password.</summary>
     private static Uri UrlOf(Session session) =>
-        Uri.TryCreate(session.Get(Url) ?? Environment.GetEnvironmentVariable(UrlVariable) ?? "amqp://localhost", UriKind.Absolute, out Uri? url)
+        Uri.TryCreate(session.Get(Url) ?? Environment.GetEnvironmentVariable(UrlVariable) ?? "amqp://localhost",
+            UriKind.Absolute, out Uri? url)
         && url is { Scheme: "amqp" or "amqps", Host.Length: > 0 }
         && Encoding.UTF8.GetByteCount(Uri.UnescapeDataString(url.AbsolutePath)) <= WireText.ShortLengthMax
             ? url
@@ -143,8 +145,9 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
         await ReadAsync(cancellationToken);
     }
 
-    private async Task SendAsync(int channel, ReadOnlyMemory<byte> method, CancellationToken cancellationToken) => await _stream!.WriteAsync(
-        new FieldWriter().U8((byte)FrameType.Method).U16(channel).LongBytes(method.Span).U8(Frame.End).Written, cancellationToken);
+    private async Task SendAsync(int channel, ReadOnlyMemory<byte> method, CancellationToken cancellationToken) =>
+        await _stream!.WriteAsync(
+            new FieldWriter().U8((byte)FrameType.Method).U16(channel).LongBytes(method.Span).U8(Frame.End).Written, cancellationToken);
 
     private async Task<FieldReader> ReadAsync(CancellationToken cancellationToken)
     {

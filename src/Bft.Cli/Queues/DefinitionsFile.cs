@@ -66,11 +66,13 @@ internal sealed class DefinitionsFile
     private static Definition? ExchangeOf(JsonElement entry)
     {
         (string name, string type) = (Text(entry, "name"), Text(entry, "type"));
-        int bits = (Flag(entry, "durable", true) ? 2 : 0) | (Flag(entry, "auto_delete", false) ? 4 : 0) | (Flag(entry, "internal", false) ? 8 : 0);
+        int bits = (Flag(entry, "durable", true) ? 2 : 0) | (Flag(entry, "auto_delete", false) ? 4 : 0)
+            | (Flag(entry, "internal", false) ? 8 : 0);
         return name is "" or "amq.direct" or "amq.fanout" or "amq.topic" or "amq.headers" or "amq.match" ? null
             : new Definition("exchange", VhostOf(entry), name)
             {
-                Obstacle = ProblemOf(() => ExchangeSettings.TypeOf(type)) is null ? null : $"A gateway has no exchanges of the type '{type}'.",
+                Obstacle = ProblemOf(() => ExchangeSettings.TypeOf(type)) is null ? null
+                    : $"A gateway has no exchanges of the type '{type}'.",
                 Declaration = AmqpCaller.Begin(Method.ExchangeDeclare, name).ShortText(WireText.FromUnicode(type)).U8(bits)
                     .LongBytes(ArgumentsOf(entry).Bytes.Span).Written,
             };

@@ -11,7 +11,8 @@ internal static class ImportCommand
 {
     private const int FileBytesMax = 256 << 20;
 
-    private static readonly Argument<string> FileName = new("FILE") { Description = "RabbitMQ's definitions.json, or - for standard input." };
+    private static readonly Argument<string> FileName =
+        new("FILE") { Description = "RabbitMQ's definitions.json, or - for standard input." };
     private static readonly Option<bool> DryRun = new("--dry-run") { Description = "Only check the file. This needs no gateway." };
 
     public static Command Create() => new Subcommand(
@@ -58,7 +59,8 @@ internal static class ImportCommand
         try
         {
             return DefinitionsFile.Parse(
-                await InputFile.ReadAllAsync(file, FileBytesMax, session.Interrupted) ?? throw new JsonException("It is larger than 256 MiB."));
+                await InputFile.ReadAllAsync(file, FileBytesMax, session.Interrupted)
+                    ?? throw new JsonException("It is larger than 256 MiB."));
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException)
         {

@@ -282,7 +282,8 @@ internal sealed class HostFeed : IHostEvents
         else if (_mapping.ToContent(whole) is not { } content || Host.Reaches(content))
         {
             _hub.Monitoring.OnDropped(
-                Topic, $"No queue gets {entry.Position}, because {(length is null ? "it exceeds --limit message-bytes" : "parts of it are missing")}.");
+                Topic,
+                $"No queue gets {entry.Position}, because {(length is null ? "it exceeds --limit message-bytes" : "parts of it are missing")}.");
             NoteOutcome(whole, Routing.Rejected);
         }
     }

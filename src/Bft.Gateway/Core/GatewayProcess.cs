@@ -16,5 +16,6 @@ internal sealed record GatewayProcess(MessageBus Bus, GatewayOptions Options, Mo
     public CancellationToken Restored { get; } = Bus.Client.NextRestore;
 
     /// <summary>A standby keeps no journal, or it would publish a crashed run's last messages when it takes over days later.</summary>
-    public PublisherOptions PublisherOptions { get; } = new() { DisposeTimeout = TimeSpan.FromSeconds(2), KeepJournal = !Options.IsStandby };
+    public PublisherOptions PublisherOptions { get; } =
+        new() { DisposeTimeout = TimeSpan.FromSeconds(2), KeepJournal = !Options.IsStandby };
 }

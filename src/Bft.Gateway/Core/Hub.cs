@@ -150,7 +150,8 @@ internal sealed class Hub : IDisposable
     /// <summary>Tells whether a topic holds this gateway's state or status. No client may use those with its key.</summary>
     public bool IsOwn(Topic topic) => BuiltInTopics.Split(topic.Name) switch
     {
-        (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus, var name) => OwnTopic is not null && name == Client.Cluster.NameOf(Client.Identity),
+        (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus, var name) =>
+            OwnTopic is not null && name == Client.Cluster.NameOf(Client.Identity),
         (BuiltInTopics.Parked, _) => true,
         _ => false,
     };

@@ -149,7 +149,8 @@ internal sealed class TopicHolds(Hub hub)
         _hasQueuesElsewhere ??= (await hub.Client.GetHeadAsync(own, cancellationToken)).Positions.Count > 0;
         if (_hasQueuesElsewhere.Value)
         {
-            throw new IOException($"This key has a state in '{own}', which may need the messages. Start with --amqp or --standby, or purge that topic.");
+            throw new IOException(
+                $"This key has a state in '{own}', which may need the messages. Start with --amqp or --standby, or purge that topic.");
         }
     }
 }

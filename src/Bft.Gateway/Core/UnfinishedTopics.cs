@@ -44,7 +44,8 @@ internal sealed class UnfinishedTopics(Hub hub)
         string? problem;
         try
         {
-            problem = hub.KeepsJournals && await hub.Publishers.ResumeAsync(topic, hub.Stopped) ? null : "Its journal could not be continued.";
+            problem = hub.KeepsJournals && await hub.Publishers.ResumeAsync(topic, hub.Stopped)
+                ? null : "Its journal could not be continued.";
         }
         catch (Exception error) when (error is BftException or IOException or ObjectDisposedException)
         {

@@ -59,7 +59,8 @@ internal sealed class EventStreams(Hub hub)
         }
 
         http.Response.StatusCode = StatusCodes.Status204NoContent;
-        await hub.StateLock.Locked(() => _cursors.CommitAsync(user, name, cursor => cursor is not null && hub.Topics.Open(cursor.Topic) is { } feed
+        await hub.StateLock.Locked(() => _cursors.CommitAsync(user, name,
+            cursor => cursor is not null && hub.Topics.Open(cursor.Topic) is { } feed
             ? Resolve(id, feed) ?? throw new Problem(400, "The event id is unknown, so the cursor has not moved.")
             : throw new Problem(404, $"There is no cursor '{name}'. GET /topics/TOPIC?cursor=NAME creates one.")));
     }

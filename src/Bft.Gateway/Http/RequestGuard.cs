@@ -15,7 +15,8 @@ internal sealed class RequestGuard(Hub hub)
 
         // Without TLS nothing names the gateway. A web page that points its own name here still has no password.
         bool takesAnyName = hub.Options is { AllowsPlaintext: true, Users: not null };
-        if (!isLocal && !takesAnyName && !(Uri.CheckHostName(host) != UriHostNameType.Unknown && hub.Access.Certificate?.TargetCertificate.MatchesHostname(host) == true))
+        if (!isLocal && !takesAnyName
+            && !(Uri.CheckHostName(host) != UriHostNameType.Unknown && hub.Access.Certificate?.TargetCertificate.MatchesHostname(host) == true))
         {
             throw new Problem(403, "The Host header must name a loopback address, localhost, or a name in the gateway's certificate.");
         }

@@ -149,7 +149,8 @@ internal sealed class MessageMap(Hub hub)
         packet.CorrelationData = entry.Message.Headers?.FirstOrDefault(header => header.Name == CorrelationHeader)
             is { Name: not null, Value: { Length: <= ushort.MaxValue } data } ? data.ToArray() : null;
         packet.PayloadFormatIndicator = entry.Header(Utf8Header).IsEmpty ? MqttPayloadFormatIndicator.Unspecified : MqttPayloadFormatIndicator.CharacterData;
-        packet.MessageExpiryInterval = entry.Envelope.Expires is { } end ? (uint)Math.Clamp(Math.Ceiling((end - hub.Time.GetUtcNow()).TotalSeconds), 1, uint.MaxValue) : 0;
+        packet.MessageExpiryInterval = entry.Envelope.Expires is { } end
+            ? (uint)Math.Clamp(Math.Ceiling((end - hub.Time.GetUtcNow()).TotalSeconds), 1, uint.MaxValue) : 0;
         bool isCloudEvent = !entry.Header($"{CloudEventPrefix}specversion").IsEmpty;
         packet.UserProperties = [.. (entry.Message.Headers ?? [])
             .Where(header => (header.Name == IdHeader || !Entry.IsReserved(header.Name)) && IsCarried(header))

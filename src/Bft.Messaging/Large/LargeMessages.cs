@@ -16,7 +16,7 @@ public static class LargeMessages
         return Math.Min(Manifest.PartBytesMax, limits.MessageBytesMax / 2);
     }
 
-    /// <summary>Returns the id of the large message that a message belongs to, and the number of the part unless it is the manifest.</summary>
+    /// <summary>Tells which large message a message belongs to, and which part it is unless it is the manifest.</summary>
     /// <returns>Null for other messages, and for encrypted ones.</returns>
     public static (string Transfer, int? Part)? PieceOf(in Message message) =>
         Envelope.Read(message, out Envelope envelope) is null && envelope is { Transfer: { } transfer, IsSealed: false }

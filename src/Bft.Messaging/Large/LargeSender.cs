@@ -16,7 +16,8 @@ internal static class LargeSender
     {
         int partBytes = LargeMessages.PartBytesIn(publishers.Limits);
         envelope = envelope with { Transfer = Guid.NewGuid().ToString("n") };
-        if (new BodyBuilder(publishers.Limits).WhyIllegal(sealer.Wrap(envelope, template with { Payload = new byte[partBytes] })) is { } reason)
+        if (new BodyBuilder(publishers.Limits).WhyIllegal(sealer.Wrap(envelope, template with { Payload = new byte[partBytes] }))
+            is { } reason)
         {
             throw new ArgumentException(reason, nameof(template));
         }

@@ -49,7 +49,8 @@ public sealed class QueueCommandTests(Brokers brokers) : BrokerTests(brokers)
 
         async Task<JsonElement[]> RunAsync(int exitCode, params string[] arguments) =>
         [
-            .. (await gateway.Cluster.RunAsync(Programs.Bft, ["queues", .. arguments, "--url", $"amqp://127.0.0.1:{gateway.Port}", "--json"], exitCode))
+            .. (await gateway.Cluster.RunAsync(
+                Programs.Bft, ["queues", .. arguments, "--url", $"amqp://127.0.0.1:{gateway.Port}", "--json"], exitCode))
                 .Where(line => line.StartsWith('{')).Select(line => JsonElement.Parse(line)),
         ];
     }

@@ -28,7 +28,8 @@ public sealed class FailoverTests(ITestOutputHelper output)
             await GoOnAsync(load, 1000 + (round % 7 * 400));
             (bool isFrozen, ChildProcess failed) = (round % 4 is 1 or 2, gateways[active]);
             Task tookOver = gateways[1 - active].SaysAsync(" ready on ", gateways[1 - active].CountOf(" ready on ") + 1);
-            Task waits = isFrozen ? failed.SaysAsync("Waiting as a standby", failed.CountOf("Waiting as a standby") + 1) : Task.CompletedTask;
+            Task waits = isFrozen
+                ? failed.SaysAsync("Waiting as a standby", failed.CountOf("Waiting as a standby") + 1) : Task.CompletedTask;
             Stopwatch pause = Stopwatch.StartNew();
             await (isFrozen ? failed.FreezeAsync() : KillAsync(failed));
             await tookOver;

@@ -19,7 +19,8 @@ public sealed class MigrationTests(GatewayCluster cluster)
             await producer.DeclareAsync("dead");
             await producer.DeclareAsync("q", ("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "dead"));
             await producer.ConfirmAsync(AmqpSteps.Publish("", "q", "before"));
-            await producer.SendAsync(1, new Command("basic.publish", ("routing-key", "q")) { Body = body }, AmqpSteps.Publish("", "q", "after"));
+            await producer.SendAsync(1, new Command("basic.publish", ("routing-key", "q")) { Body = body },
+                AmqpSteps.Publish("", "q", "after"));
             while ((await producer.ExpectAsync(1, "basic.ack")).Arguments.Number("delivery-tag") < 3)
             {
                 // One confirm may cover both.

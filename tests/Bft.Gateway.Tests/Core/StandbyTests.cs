@@ -48,7 +48,8 @@ public sealed class StandbyTests(GatewayCluster cluster)
         await late.SubscribeAsync($"{first.Name}/value");
         using RawAmqp worker = await second.OpenAmqpAsync();
         await worker.ConsumeAsync("jobs");
-        Assert.Equal(("missed", "kept", "job"), (await back.ReadTextAsync(), await late.ReadTextAsync(), (await worker.NextAsync()).Text()));
+        Assert.Equal(("missed", "kept", "job"),
+            (await back.ReadTextAsync(), await late.ReadTextAsync(), (await worker.NextAsync()).Text()));
         Assert.Equal(both[1].Data.GetRawText(), (await EventStreamTests.ReadAsync(second, events, 1))[0].Data.GetRawText());
         Assert.Equal("unread", (await MailAsync(second)).GetProperty("payload").GetString());
 

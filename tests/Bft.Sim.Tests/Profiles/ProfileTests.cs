@@ -4,7 +4,8 @@ public sealed class ProfileTests
 {
     private const int Seeds = 2_000;
 
-    public static TheoryData<string> Names => [.. Sim.Profiles.All.Select(profile => profile.Name).Where(name => name is not (Sim.Profiles.Exhaustive or Sim.Profiles.Groups or Sim.Profiles.Gateways))];
+    public static TheoryData<string> Names =>
+        [.. Sim.Profiles.All.Select(profile => profile.Name).Where(name => name != Sim.Profiles.Exhaustive && !ModelRun.IsProfile(name))];
 
     [Theory]
     [MemberData(nameof(Names))]

@@ -48,5 +48,6 @@ internal abstract class GroupChecker(GroupRun run, string checker, string proper
     protected bool IsConnected(HandlerCall call) => run.Checkers.IsConnected && call.Story.Generation == call.Process.Topic.Generation;
 
     protected void Fail(FormattableString text) =>
-        run.Checkers.Report(new ModelViolation(checker, property, FormattableString.Invariant($"At {NowMs} ms: ") + FormattableString.Invariant(text)));
+        run.Checkers.Report(new ModelViolation(
+            checker, property, FormattableString.Invariant($"At {NowMs} ms: ") + FormattableString.Invariant(text)));
 }

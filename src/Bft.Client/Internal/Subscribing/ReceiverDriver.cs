@@ -101,7 +101,8 @@ internal sealed partial class ReceiverDriver
             Reported = previous?._purges.Reported ?? cursor?.PurgedUpTo ?? 0,
             WasReading = previous?._purges.WasReading ?? cursor is { IsNew: false },
             Ends = [.. options.Until?.Positions.Keys ?? []],
-            Awaited = [.. (options.Until ?? (options.IsFollowed ? options.KnownEnd : null))?.Positions.Keys ?? [], .. cursor?.FoundStreams ?? []],
+            Awaited = [.. (options.Until ?? (options.IsFollowed ? options.KnownEnd : null))?.Positions.Keys ?? [],
+                .. cursor?.FoundStreams ?? []],
         };
         int places = _search is null && !options.RequireQuorum ? committee.Size.Responsive : committee.Size.Count;
         _watched = new WatchedWitnesses(committee, topic, options.SilenceMax, chance, _next, outputs, speeds, places);

@@ -15,7 +15,8 @@ namespace Bft.Client;
 internal delegate void ReceiverInput(ReceiverDriver driver);
 
 /// <summary>A batch on its way to the application, or a purge or a gap in its place among the batches.</summary>
-internal readonly record struct DeliveryInOrder(ReceivedBatch Covered, bool IsPossibleRepeat, Purge? Purge = null, SlotsSkipped? Gap = null);
+internal readonly record struct DeliveryInOrder(
+    ReceivedBatch Covered, bool IsPossibleRepeat, Purge? Purge = null, SlotsSkipped? Gap = null);
 
 /// <summary>Owns a subscription's driver: one task feeds it and does what it decides. Everything else talks to it through a bounded channel.</summary>
 internal sealed class SubscriberLoop : IReceiverOutputs

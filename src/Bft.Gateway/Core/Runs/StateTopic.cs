@@ -308,7 +308,8 @@ internal sealed class StateTopic
             {
                 // B5: a record builds on those that the restore has lost.
                 _process.Restored.ThrowIfCancellationRequested();
-                certified.Add((await publisher.EnqueueAsync(Topic, new(part) { Subject = StateReader.Subject }, cancellationToken)).Certified);
+                certified.Add((await publisher.EnqueueAsync(
+                    Topic, new(part) { Subject = StateReader.Subject }, cancellationToken)).Certified);
             }
 
             await Task.WhenAll(certified).WaitAsync(cancellationToken);

@@ -21,8 +21,9 @@ internal sealed class StateMove(string folder, ILogger log)
         long bytes = Read().Sum(pair => (long)pair.Key.Length + pair.Value.Length);
         if (bytes > bytesMax / 2)
         {
-            throw new GatewayException(FormattableString.Invariant(
-                $"--standby moves the state in {FilePath} to the topic '{topic}', which is too small. Give that topic a retention of at least {(8 * bytes / 1_000_000) + 1}MB."));
+            throw new GatewayException(
+                $"--standby moves the state in {FilePath} to the topic '{topic}', which is too small. "
+                + FormattableString.Invariant($"Give that topic a retention of at least {(8 * bytes / 1_000_000) + 1}MB."));
         }
 
         if (!IsBegun)
