@@ -41,7 +41,6 @@ need go golang-go
 need flake8 flake8
 need shellcheck shellcheck
 [ "${1:-}" != --long ] || need spin spin
-need /usr/lib/rabbitmq/bin/rabbitmq-server rabbitmq-server
 /usr/bin/python3 -c 'import paho.mqtt' 2>/dev/null || missing+=(python3-paho-mqtt)
 /usr/bin/python3 -c 'import pika' 2>/dev/null || missing+=(python3-pika)
 /usr/bin/python3 -c 'import celery' 2>/dev/null || missing+=(python3-celery)
@@ -51,7 +50,8 @@ need /usr/lib/rabbitmq/bin/rabbitmq-server rabbitmq-server
 [ -e /usr/share/gocode/src/go.uber.org/goleak ] || missing+=(golang-uber-goleak-dev) # The Go client's tests use it.
 [ ${#missing[@]} = 0 ] || install_missing
 
-# Debian lacks these programs. Their folder comes last on the PATH, so that it hides none of the system's programs.
+# Debian lacks these programs, or has an old version. Their folder comes last on the PATH, so that it hides none of the
+# system's programs.
 conda=${XDG_CACHE_HOME:-$HOME/.cache}/bft/conda-forge
 PATH=$PATH:$conda/bin
 missing=()
@@ -63,11 +63,13 @@ need etcd etcd
 need docker-compose docker-compose
 need minio minio-server
 need actionlint actionlint
+# The system may have an older RabbitMQ, so the command proves nothing. The tests take the newest one on the PATH.
+compgen -G "$conda/conda-meta/rabbitmq-server-4.2.*.json" >/dev/null || missing+=(rabbitmq-server=4.2)
 [ "${1:-}" != --long ] || need weed seaweedfs
 if [ ${#missing[@]} != 0 ]; then
   if ! command -v micromamba >/dev/null; then
     echo "The tests need these packages from conda-forge: ${missing[*]}" >&2
-    echo "Install micromamba, or put their programs on the PATH, and run this again." >&2
+    echo "Install micromamba, and run this again. For all but RabbitMQ, a program on the PATH will also do." >&2
     exit 1
   fi
   # `create` would remove what an earlier run has installed.

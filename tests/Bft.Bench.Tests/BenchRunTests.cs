@@ -3,6 +3,7 @@ using System.Globalization;
 using Bft.Bench.Load;
 using Bft.Bench.Results;
 using Bft.Bench.Running;
+using Bft.Bench.Tests.Peers;
 
 namespace Bft.Bench.Tests;
 
@@ -101,7 +102,7 @@ public sealed class BenchRunTests : IBenchOutput
         Assert.All(_cases, one => Assert.True(Of(one, "ackedPerSecond") > 0));
     }
 
-    [ProgramFact("rabbitmq-server")]
+    [PeerFact("rabbitmq-server")]
     [Trait("Category", "Long")]
     public async Task A_queue_of_the_gateway_is_compared_with_a_quorum_queue()
     {

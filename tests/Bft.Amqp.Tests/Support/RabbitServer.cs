@@ -1,3 +1,4 @@
+using Bft.Bench.Peers;
 using Bft.Cli.Processes;
 
 namespace Bft.Amqp.Tests.Support;
@@ -5,8 +6,7 @@ namespace Bft.Amqp.Tests.Support;
 /// <summary>One RabbitMQ node with its own ports, name service (epmd) and folder. Disposing kills it.</summary>
 public sealed class RabbitServer : IBroker, IAsyncDisposable
 {
-    /// <summary>The server's own script. Debian's command on the PATH would change to the system's user.</summary>
-    private const string Program = "/usr/lib/rabbitmq/bin/rabbitmq-server";
+    private const string Needed = "rabbitmq-server 4 or later";
 
     private const string Ready = "The broker takes clients.";
 
@@ -34,11 +34,14 @@ public sealed class RabbitServer : IBroker, IAsyncDisposable
     }
 
     /// <summary>The reason to skip a test that needs RabbitMQ, or null to run it.</summary>
-    public static string? SkipReason => OutsideProgram.SkipReason("rabbitmq-server", File.Exists(Program));
+    public static string? SkipReason => OutsideProgram.SkipReason(Needed, RabbitInstallation.Found is not null);
 
     public int Port => _ports[0];
 
     public string Log => _node?.Log ?? "";
+
+    private static RabbitInstallation Installed => RabbitInstallation.Found
+        ?? throw new InvalidOperationException($"{Needed} is not installed. {RabbitInstallation.Advice}");
 
     public static async Task<RabbitServer> StartAsync()
     {
@@ -80,15 +83,21 @@ public sealed class RabbitServer : IBroker, IAsyncDisposable
             """);
 
         // The shell ends the name service when its input closes.
-        _names = new ChildProcess("sh", _root, ["-c", $"epmd -port {_ports[2]} -address 127.0.0.1 & read _; kill $!"]);
+        _names = new ChildProcess("sh", _root,
+            ["-c", $"\"$0\" -port {_ports[2]} -address 127.0.0.1 & read _; kill $!", Installed.Epmd!]);
         await UntilNamesListenAsync();
         _node = new ChildProcess("env", _root,
         [
             $"HOME={_root}", // Erlang writes its cookie there.
+            $"PATH={Installed.SearchPath}",
             "LC_ALL=C.UTF-8",
             $"ERL_EPMD_PORT={_ports[2]}",
             "ERL_EPMD_ADDRESS=127.0.0.1",
             "RABBITMQ_ALLOW_INPUT=1",
+
+            // The older store of declarations, Mnesia, forgets transient exchanges at a restart, as the protocol and the
+            // gateway do. The default store, Khepri, keeps them.
+            "RABBITMQ_FEATURE_FLAGS=-khepri_db",
             "RABBITMQ_NODENAME=bft@localhost",
             "RABBITMQ_NODE_IP_ADDRESS=127.0.0.1",
             $"RABBITMQ_NODE_PORT={Port}",
@@ -104,7 +113,7 @@ public sealed class RabbitServer : IBroker, IAsyncDisposable
             $"RABBITMQ_ENABLED_PLUGINS_FILE={_root}/enabled_plugins",
             $"RABBITMQ_CONF_ENV_FILE={_root}/none", // The system's settings must not apply.
             $"RABBITMQ_ADVANCED_CONFIG_FILE={_root}/none",
-            Program, "-noshell", "-eval", Control.ReplaceLineEndings(" "),
+            Installed.Server, "-noshell", "-eval", Control.ReplaceLineEndings(" "),
         ]);
         await _node.SaysAsync(Ready);
     }
@@ -113,7 +122,7 @@ public sealed class RabbitServer : IBroker, IAsyncDisposable
     private async Task UntilNamesListenAsync()
     {
         using CancellationTokenSource timeout = new(ChildProcess.StepTimeout);
-        while (OutsideProgram.ErrorOf("sh", "-c", $"epmd -port {_ports[2]} -names >/dev/null") is not null)
+        while (OutsideProgram.ErrorOf("sh", "-c", $"\"$0\" -port {_ports[2]} -names >/dev/null", Installed.Epmd!) is not null)
         {
             await Task.Delay(20, timeout.Token);
         }

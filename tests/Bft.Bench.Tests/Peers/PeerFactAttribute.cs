@@ -6,7 +6,8 @@ namespace Bft.Bench.Tests.Peers;
 [AttributeUsage(AttributeTargets.Method)]
 internal sealed class PeerFactAttribute : ProgramFactAttribute
 {
-    /// <param name="package">Debian's name of it.</param>
-    public PeerFactAttribute(string package) =>
-        Skip = OutsideProgram.SkipReason(package, (package == "nats-server" ? NatsServers.Program : RabbitNodes.Program) is not null);
+    /// <param name="package">The name of its package.</param>
+    public PeerFactAttribute(string package) => Skip = package == "nats-server"
+        ? OutsideProgram.SkipReason(package, NatsServers.Program is not null)
+        : OutsideProgram.SkipReason($"{package} 4 or later", RabbitNodes.Program is not null);
 }

@@ -13,10 +13,7 @@ internal sealed class RabbitNodes : IAsyncDisposable
     public const int Count = 3;
 
     public const string LeftOut =
-        "rabbitmq is left out: rabbitmq-server is not installed (Debian, Ubuntu: apt-get install rabbitmq-server).";
-
-    /// <summary>Debian's command on PATH changes to the system's user; this is the server's own script.</summary>
-    private const string Folder = "/usr/lib/rabbitmq/bin";
+        $"rabbitmq is left out: rabbitmq-server 4 or later is not installed. {RabbitInstallation.Advice}";
 
     private static readonly TimeSpan StartTime = TimeSpan.FromMinutes(3);
 
@@ -28,10 +25,9 @@ internal sealed class RabbitNodes : IAsyncDisposable
     private RabbitNodes(string settings) => _settings = settings;
 
     /// <summary>The program; null where it is not installed.</summary>
-    public static string? Program => Path.Combine(Folder, "rabbitmq-server") is var program && File.Exists(program) && ServerProcess.Find("epmd") is not null ? program : null;
+    public static string? Program => RabbitInstallation.Found?.Server;
 
-    /// <summary>As its folder says.</summary>
-    public static string Version => Path.GetFileName(Directory.EnumerateDirectories("/usr/lib/rabbitmq/lib", "rabbitmq_server-*").Order(StringComparer.Ordinal).LastOrDefault()) ?? "rabbitmq-server";
+    public static string Version => $"rabbitmq_server-{Installed.Version}";
 
     /// <summary>Where the first takes clients.</summary>
     public int Port => _ports[0];
@@ -40,6 +36,8 @@ internal sealed class RabbitNodes : IAsyncDisposable
     public int LastPort => _ports[Count - 1];
 
     public IEnumerable<int> Ids => _processes.SelectMany(process => process.Ids());
+
+    private static RabbitInstallation Installed => RabbitInstallation.Found ?? throw new PeerFailedException(LeftOut);
 
     private int NamePort => _ports[2 * Count];
 
@@ -51,11 +49,11 @@ internal sealed class RabbitNodes : IAsyncDisposable
         try
         {
             await nodes.PrepareAsync(cancellationToken);
-            ServerProcess names = nodes.Start(ServerProcess.Find("epmd")!, ["-port", Text(nodes.NamePort), "-address", "127.0.0.1"], nodes.Shared(), "epmd");
+            ServerProcess names = nodes.Start(Installed.Epmd!, ["-port", Text(nodes.NamePort), "-address", "127.0.0.1"], nodes.Shared(), "epmd");
             await names.WhenListeningAsync(nodes.NamePort, StartTime, cancellationToken);
 
             // They find one another by the list in rabbitmq.conf, and take clients once they have.
-            ServerProcess[] started = [.. Enumerable.Range(0, Count).Select(index => nodes.Start(Program!, [], nodes.EnvironmentOf(index), NameOf(index)))];
+            ServerProcess[] started = [.. Enumerable.Range(0, Count).Select(index => nodes.Start(Installed.Server, [], nodes.EnvironmentOf(index), NameOf(index)))];
             await Task.WhenAll(started.Select((node, index) => node.WhenListeningAsync(nodes._ports[index], StartTime, cancellationToken)));
             return nodes;
         }
@@ -87,7 +85,7 @@ internal sealed class RabbitNodes : IAsyncDisposable
     /// <summary>On how many nodes a quorum queue is.</summary>
     private async Task<int> MembersAsync(string queue, CancellationToken cancellationToken)
     {
-        ProcessStartInfo start = new(Path.Combine(Folder, "rabbitmqctl"), ["-n", NameOf(0), "-q", "--formatter", "json", "list_queues", "name", "online"]) { RedirectStandardOutput = true, RedirectStandardError = true };
+        ProcessStartInfo start = new(Installed.Control, ["-n", NameOf(0), "-q", "--formatter", "json", "list_queues", "name", "online"]) { RedirectStandardOutput = true, RedirectStandardError = true };
         foreach ((string name, string value) in Shared())
         {
             start.Environment[name] = value;
@@ -137,6 +135,7 @@ internal sealed class RabbitNodes : IAsyncDisposable
     private Dictionary<string, string> Shared() => new(StringComparer.Ordinal)
     {
         ["HOME"] = _root, // where the cookie is
+        ["PATH"] = Installed.SearchPath,
         ["LC_ALL"] = "C.UTF-8",
         ["ERL_EPMD_PORT"] = Text(NamePort),
         ["ERL_EPMD_ADDRESS"] = "127.0.0.1",
