@@ -17,11 +17,13 @@ internal sealed class DeathCodec
         PlainNamesAndCopies,
         NumberedNames,
         Repeated,
+        NumberedNamesAndSource,
     }
 
     /// <summary>Returns the most that a letter with this history adds to a page. A character takes up to two bytes.</summary>
     public static int BytesMaxOf(DeathHistory history) =>
-        NumberBytesMax + (2 * (history.Exchange.Length + (history.RoutingKey?.Length ?? 0))) + history.Deaths.Sum(death =>
+        NumberBytesMax + (2 * (history.Exchange.Length + (history.RoutingKey?.Length ?? 0) + (history.LastSource?.Length ?? 0)))
+        + history.Deaths.Sum(death =>
             NumberBytesMax + (2 * (death.Queue.Length + (death.Exchange?.Length ?? 0) + (death.RoutingKey?.Length ?? 0))));
 
     public void Write(BinaryWriter writer, DeathHistory? history)
@@ -39,7 +41,7 @@ internal sealed class DeathCodec
             return;
         }
 
-        writer.Write((byte)Form.NumberedNames);
+        writer.Write((byte)(history.LastSource is null ? Form.NumberedNames : Form.NumberedNamesAndSource));
         writer.Write7BitEncodedInt(history.Deaths.Count);
         foreach (Death death in history.Deaths)
         {
@@ -54,6 +56,10 @@ internal sealed class DeathCodec
         WriteName(writer, history.Exchange);
         WriteName(writer, history.RoutingKey);
         writer.Write7BitEncodedInt(history.Copies);
+        if (history.LastSource is not null)
+        {
+            WriteName(writer, history.LastSource);
+        }
     }
 
     /// <summary>Returns null for a message that is no dead letter.</summary>
@@ -63,7 +69,8 @@ internal sealed class DeathCodec
         Form.PlainNames => ReadHistory(reader, reader.ReadString, reader.ReadOptional),
         Form.PlainNamesAndCopies =>
             ReadHistory(reader, reader.ReadString, reader.ReadOptional) with { Copies = reader.Read7BitEncodedInt() },
-        Form.NumberedNames => ReadNumbered(reader),
+        Form.NumberedNames => ReadNumbered(reader, hasSource: false),
+        Form.NumberedNamesAndSource => ReadNumbered(reader, hasSource: true),
         Form.Repeated => _histories.GetAt(reader.Read7BitEncodedInt()).Key,
         _ => throw Damaged(),
     };
@@ -78,10 +85,10 @@ internal sealed class DeathCodec
         return new(deaths, readName(), readOptional());
     }
 
-    private DeathHistory ReadNumbered(BinaryReader reader)
+    private DeathHistory ReadNumbered(BinaryReader reader, bool hasSource)
     {
         DeathHistory history = ReadHistory(reader, () => ReadName(reader) ?? throw Damaged(), () => ReadName(reader));
-        history = history with { Copies = reader.Read7BitEncodedInt() };
+        history = history with { Copies = reader.Read7BitEncodedInt(), LastSource = hasSource ? ReadName(reader) : null };
         _histories.Add(history, true);
         return history;
     }

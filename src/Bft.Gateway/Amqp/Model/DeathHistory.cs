@@ -40,6 +40,12 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
     /// <summary>The product of the fan-outs since the last rejection, counting the queues that can pass it on.</summary>
     public int Copies { get; init; } = 1;
 
+    /// <summary>
+    /// The exchange that had led to the queue of the newest death, or null if that death names it. A death that repeats
+    /// names only the exchange of its first time.
+    /// </summary>
+    public string? LastSource { get; init; }
+
     public static DeathHistory After(DeathHistory? before, MessageQueue queue, DeathCause cause, long time)
     {
         Death? same = before?.Deaths.FirstOrDefault(death => death.Queue == queue.Name && death.Cause == cause);
@@ -49,7 +55,10 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
         return new(
             [newest, .. before?.Deaths.Where(death => death != same) ?? []],
             queue.Settings.DeadLetterExchange!,
-            queue.Settings.DeadLetterKey ?? before?.RoutingKey);
+            queue.Settings.DeadLetterKey ?? before?.RoutingKey)
+        {
+            LastSource = newest.Exchange == before?.Exchange ? null : before?.Exchange,
+        };
     }
 
     /// <summary>Returns the queues that a dead letter has left since its last rejection. It may not return to those.</summary>
@@ -69,7 +78,7 @@ internal sealed record DeathHistory(IReadOnlyList<Death> Deaths, string Exchange
                 .With("x-first-death-reason", FieldValue.Of(first.CauseName));
         }
 
-        headers = headers.With("x-last-death-exchange", FieldValue.Of(Deaths[0].Exchange ?? original.Exchange))
+        headers = headers.With("x-last-death-exchange", FieldValue.Of(LastSource ?? Deaths[0].Exchange ?? original.Exchange))
             .With("x-last-death-queue", FieldValue.Of(Deaths[0].Queue))
             .With("x-last-death-reason", FieldValue.Of(Deaths[0].CauseName));
         FieldValue[] own = [.. Deaths.Select(death => FieldValue.Of(EntryOf(death, original, earlier)))];
