@@ -12,7 +12,6 @@ public sealed class AmqpComparisonTests(Brokers brokers, ITestOutputHelper outpu
 {
     private const int ScriptsAtOnce = 100;
 
-    /// <summary>Seed 634 counts a dead letter whose content is only at the witnesses.</summary>
     [RabbitFact]
     public Task Clients_receive_the_same_as_from_RabbitMQ() =>
         CompareAsync(Brokers.GatewayAsync(), TestRun.Size("1..10,634", "1..2000"));

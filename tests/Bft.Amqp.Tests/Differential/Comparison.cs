@@ -22,6 +22,7 @@ internal sealed class Comparison(int seed)
     {
         World world = new();
         Script script = new(seed, world);
+        FalseRedeliveries marks = new();
         foreach (Step step in Enumerable.Range(0, Script.Restarts + 1).SelectMany(_ => script.NextPart()))
         {
             Ending ending = await Explained(Steps.Count, step, SendAsync(player, step, restarts));
@@ -36,27 +37,28 @@ internal sealed class Comparison(int seed)
             Outcome outcome = await Explained(Steps.Count, step, player.SettleAsync(probe));
             player.EndStep();
             world.Apply(step, ending, outcome);
-            Steps.Add(new PlayedStep(step, probe, outcome));
+            Steps.Add(new PlayedStep(step, probe, outcome, marks.RemoveFrom(step, outcome)));
         }
     });
 
     public Task ReplayAsync(IBroker broker, SharedRestarts restarts) => PlayAsync(broker, restarts, async player =>
     {
-        foreach ((int index, (Step step, Probe probe, Outcome expected)) in Steps.Index())
+        foreach ((int index, (Step step, Probe probe, Outcome expected, Outcome corrected)) in Steps.Index())
         {
             await Explained(index, step, SendAsync(player, step, restarts));
             Outcome outcome = await Explained(index, step, player.SettleAsync(probe));
+            bool IsAlike() => outcome.Text == expected.Text || outcome.Text == corrected.Text;
 
-            // The gateway answers probes while it still reads a body from the witnesses.
+            // The gateway answers probes while it still reads a body from the witnesses. So a delivery can come late, and
+            // a queue can count a dead letter late.
             long begun = Stopwatch.GetTimestamp();
-            while (outcome.Text != expected.Text && outcome.Received.Count < expected.Received.Count
-                && Stopwatch.GetElapsedTime(begun) < Timeout)
+            while (!IsAlike() && MayBeLate(probe, outcome, expected) && Stopwatch.GetElapsedTime(begun) < Timeout)
             {
                 await Task.Delay(10);
                 outcome = await Explained(index, step, player.SettleAsync(probe));
             }
 
-            if (outcome.Text != expected.Text)
+            if (!IsAlike())
             {
                 Fail(index, step, $"RabbitMQ:{expected.Text}\n{broker.GetType().Name}:{outcome.Text}");
                 return;
@@ -65,6 +67,11 @@ internal sealed class Comparison(int seed)
             player.EndStep();
         }
     });
+
+    /// <summary>Tells whether a delivery is missing, or the step can make dead letters and a queue has another count.</summary>
+    private static bool MayBeLate(Probe probe, Outcome outcome, Outcome expected) =>
+        outcome.Received.Count < expected.Received.Count
+        || (probe.MayDeadLetter && string.Concat(outcome.Found) != string.Concat(expected.Found));
 
     private static async Task<Ending> SendAsync(Player player, Step step, SharedRestarts restarts)
     {

@@ -3,6 +3,9 @@ namespace Bft.Amqp.Tests.Differential;
 /// <summary>All that the comparison leaves out, apart from the races that <see cref="Impact"/> finds.</summary>
 internal static class Differences
 {
+    /// <summary>It equals no integer, because a headers exchange matches 1.0 with 1 at the gateway, and not in RabbitMQ.</summary>
+    public const double FloatingHeader = 1.5;
+
     private const string PublisherHeader = "bft-publisher";
 
     /// <summary>The gateway's quorum queues behave as classic ones, so RabbitMQ is asked for a classic one.</summary>
@@ -22,23 +25,35 @@ internal static class Differences
             return command with { Arguments = command.Arguments.Without("reply-text") };
         }
 
-        if (!command.HasContent || command.Name == "basic.return")
+        if (!command.HasContent)
         {
             return command;
         }
 
+        // RabbitMQ sorts the headers by name. The gateway keeps the publisher's order.
+        Table headers = Sorted(command.Properties.Nested("headers"));
+        if (command.Name == "basic.return")
+        {
+            // The gateway returns a message to its publisher as it was sent. RabbitMQ removes BCC.
+            return command.Properties.Has("headers")
+                ? command with { Properties = command.Properties.With("headers", isGateway ? headers.Without("BCC") : headers) }
+                : command;
+        }
+
         // The gateway names the publisher in every delivery, so its deliveries always have a table of headers.
-        Table headers = command.Properties.Nested("headers");
         Assert.True(!isGateway || headers.Text(PublisherHeader) != "", $"A delivery lacks {PublisherHeader}: {command}");
         headers = headers.Without(PublisherHeader);
 
         // The gateway's quorum queues count redeliveries as RabbitMQ's do, which the classic queue in their place does not.
         headers = headers.Without("x-delivery-count");
 
-        // A dead letter has the time of each death, and the order of its headers is free.
+        // A dead letter has the time of each death, and the order of its fields is free.
         if (headers["x-death"] is object?[] deaths)
         {
-            headers = Sorted(headers.With("x-death", deaths.Select(WithoutTime).ToArray()));
+            headers = headers.With("x-death", deaths.Select(WithoutTime).ToArray());
+
+            // The gateway removes CC when a dead-letter routing key replaces those keys. RabbitMQ keeps the header.
+            headers = headers.Without("CC");
         }
 
         Table properties = command.Properties.Without("headers");
@@ -50,7 +65,8 @@ internal static class Differences
 
     /// <summary>Tells whether a script must not take this step, because the brokers are known to differ in it.</summary>
     public static bool Excludes(World world, Step step, bool isBeforeRestart) =>
-        step.Commands.Any(command => IsIntended(world, step, command, isBeforeRestart) || IsRabbitBug(world, step, command));
+        step.Commands.Any(command => IsIntended(world, step, command, isBeforeRestart)
+            || IsRabbitBug(world, step, command) || HidesWrongKey(world, command));
 
     /// <summary>
     /// Requeued messages can take a queue with reject-publish beyond its limit. RabbitMQ then drops the oldest at its next
@@ -67,6 +83,15 @@ internal static class Differences
         KnownChannel channel = world[step.Channel];
         return command.Name switch
         {
+            // An unknown type closes the gateway's connection with 503, as in the protocol. RabbitMQ closes the channel with 406.
+            "exchange.declare" => !command.Arguments.Is("passive")
+                && command.Arguments.Text("type") is not ("direct" or "fanout" or "topic" or "headers"),
+
+            // An x-max-priority of 0 means no priorities at the gateway. RabbitMQ takes it for 1.
+            "queue.declare" => !world.Queues.ContainsKey(step.Queue)
+                && command.Arguments.Nested("arguments") is var table
+                && table["x-max-priority"] is not (null or string) && table.Number("x-max-priority") == 0,
+
             // The gateway keeps transient messages in durable queues over a restart.
             "basic.publish" when isBeforeRestart && command.Properties.Number("delivery-mode") != 2 => true,
 
@@ -115,11 +140,28 @@ internal static class Differences
         };
     }
 
-    /// <summary>RabbitMQ forgets original-expiration for a message that it has read from its disk, which is a bug.</summary>
+    /// <summary>
+    /// To keep BCC out of x-death, RabbitMQ removes the first equal routing key. That changes the order of the keys if BCC
+    /// repeats one of them, and removes a dead-letter routing key that is the same by chance.
+    /// </summary>
+    private static bool HidesWrongKey(World world, Command command)
+    {
+        const string DeadLetterKey = "x-dead-letter-routing-key";
+        if (command.Name == "queue.declare")
+        {
+            return command.Arguments.Nested("arguments")[DeadLetterKey] is string key && world.BlindCopies.Contains(key);
+        }
+
+        string[] copies = World.KeysIn(command, "CC");
+        return World.KeysIn(command, "BCC").Any(blind =>
+            (copies.Length > 0 && (blind == command.Arguments.Text("routing-key") || copies.Contains(blind)))
+            || world.Queues.Values.Any(queue => queue.Arguments[DeadLetterKey] as string == blind));
+    }
+
     private static object? WithoutTime(object? death) =>
         death is Table table && table["time"] is DateTimeOffset time && time > DateTimeOffset.UtcNow.AddHours(-1)
             && time < DateTimeOffset.UtcNow.AddMinutes(1)
-            ? Sorted(table.With("time", "recent").Without("original-expiration"))
+            ? Sorted(table.With("time", "recent"))
             : death;
 
     private static Table Sorted(Table table) => new(table.OrderBy(entry => entry.Name, StringComparer.Ordinal));

@@ -69,7 +69,8 @@ internal sealed class Impact
                 .Select(exchange => exchange.Key)],
 
             // A passive declaration overtakes what waits in the mailbox of RabbitMQ's queue, so one may come too early.
-            Rounds: 2 + _deadLettering.Count + (_ending == Ending.Nothing ? 0 : 1));
+            Rounds: 2 + _deadLettering.Count + (_ending == Ending.Nothing ? 0 : 1),
+            MayDeadLetter: _deadLettering.Count > 0);
     }
 
     private void Add(Command command)

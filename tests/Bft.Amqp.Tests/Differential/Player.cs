@@ -3,8 +3,8 @@ namespace Bft.Amqp.Tests.Differential;
 /// <summary>Plays the steps of one script against one broker, and describes what happens.</summary>
 internal sealed class Player(IBroker broker, int seed) : IDisposable
 {
-    /// <summary>The smallest that the protocol allows, so that short bodies need several frames.</summary>
-    public const int FrameMax = 4096;
+    /// <summary>The smallest that RabbitMQ allows, so that short bodies need several frames.</summary>
+    public const int FrameMax = 8192;
 
     /// <summary>The connection for probes. The script does not use it.</summary>
     private const int Observer = -1;

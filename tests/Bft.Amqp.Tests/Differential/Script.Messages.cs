@@ -79,7 +79,7 @@ internal sealed partial class Script
 
     private byte[] Body()
     {
-        byte[] body = new byte[Chance(0.9) ? Pick(8, 8, 10, 20) : Pick(0, 0, BodyBytesPerFrame, BodyBytesPerFrame + 1, 10_000)];
+        byte[] body = new byte[Chance(0.9) ? Pick(8, 8, 10, 20) : Pick(0, 0, BodyBytesPerFrame, BodyBytesPerFrame + 1, 20_000)];
         _random.NextBytes(body);
         byte[] label = Encoding.ASCII.GetBytes($"m{++_counter}".PadRight(20, '.'));
         label.AsSpan(0, Math.Min(body.Length, label.Length)).CopyTo(body);

@@ -73,7 +73,7 @@ internal sealed partial class Script
         Table arguments = Some(
             (0.15, "x-message-ttl", Integer(Pick(0, 0, Hour))),
             (0.3, "x-max-length", Integer(Pick(0, 1, 2, 3, 5))),
-            (0.12, "x-max-length-bytes", Integer(Pick(0, 20, 60, 5000))),
+            (0.12, "x-max-length-bytes", Integer(Pick(0, 20, 60, 10_000))),
             (0.25, "x-overflow", Pick("drop-head", "reject-publish", "reject-publish", "reject-publish-dlx")),
             (0.25, "x-max-priority", Integer(Pick(0, 1, 3, 5))),
             (0.15, "x-single-active-consumer", Chance(0.9)),
@@ -112,7 +112,7 @@ internal sealed partial class Script
     }
 
     private Table MatchHeaders(double chance) => Some(
-        (chance, "size", Pick(Integer(1), Integer(1), Integer(2), 1.0, "1", null)),
+        (chance, "size", Pick(Integer(1), Integer(1), Integer(2), Differences.FloatingHeader, "1", null)),
         (chance, "colour", Pick<object?>("red", "red", "blue", "red"u8.ToArray(), null)),
         (chance / 2, "x-kind", Pick<object?>(true, true, false, new object?[] { 1 })));
 

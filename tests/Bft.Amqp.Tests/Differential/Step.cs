@@ -44,7 +44,8 @@ internal sealed record Step(ChannelId Channel, params Command[] Commands)
 /// <param name="Queues">The queues to declare passively, each with the connection that owns it, if any.</param>
 /// <param name="Exchanges">The exchanges to declare passively.</param>
 /// <param name="Rounds">How many rounds in a row must find the same.</param>
-internal sealed record Probe((string Name, int? Owner)[] Queues, string[] Exchanges, int Rounds);
+/// <param name="MayDeadLetter">Whether the step can make dead letters.</param>
+internal sealed record Probe((string Name, int? Owner)[] Queues, string[] Exchanges, int Rounds, bool MayDeadLetter);
 
 /// <summary>What the clients have received in a step, and what the probe has found, in the script's names.</summary>
 internal sealed record Outcome(List<(ChannelId Channel, Command Command)> Received, List<(string Name, Command Reply)> Found)
@@ -55,4 +56,5 @@ internal sealed record Outcome(List<(ChannelId Channel, Command Command)> Receiv
 }
 
 /// <summary>A step as it went at RabbitMQ.</summary>
-internal sealed record PlayedStep(Step Step, Probe Probe, Outcome Outcome);
+/// <remarks>The corrected outcome lacks the <see cref="FalseRedeliveries"/>.</remarks>
+internal sealed record PlayedStep(Step Step, Probe Probe, Outcome Outcome, Outcome Corrected);

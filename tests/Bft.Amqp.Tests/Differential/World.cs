@@ -18,8 +18,15 @@ internal sealed class World
     /// <summary>The addresses for direct replies that have arrived in messages.</summary>
     public List<string> ReplyAddresses { get; } = [];
 
+    /// <summary>The routing keys that messages have had in their header BCC.</summary>
+    public HashSet<string> BlindCopies { get; } = [];
+
     /// <summary>Returns an open channel, or a new one that is not yet part of the world.</summary>
     public KnownChannel this[ChannelId id] => Channels.Find(channel => channel.Id == id) ?? new KnownChannel(id);
+
+    /// <summary>Returns the routing keys in a message's header CC or BCC.</summary>
+    public static string[] KeysIn(Command publish, string header) =>
+        [.. (publish.Properties.Nested("headers")[header] as object?[] ?? []).OfType<string>()];
 
     public IEnumerable<KnownChannel> EndedBy(Step step, Ending ending) => Channels.Where(channel => ending switch
     {
@@ -56,13 +63,9 @@ internal sealed class World
         }
     }
 
-    public IEnumerable<string> Reach(Command publish)
-    {
-        Table headers = publish.Properties.Nested("headers");
-        object?[] keys =
-            [publish.Arguments.Text("routing-key"), .. headers["CC"] as object?[] ?? [], .. headers["BCC"] as object?[] ?? []];
-        return Reach(publish.Arguments.Text("exchange"), [.. keys.OfType<string>()]);
-    }
+    public IEnumerable<string> Reach(Command publish) => Reach(
+        publish.Arguments.Text("exchange"),
+        [publish.Arguments.Text("routing-key"), .. KeysIn(publish, "CC"), .. KeysIn(publish, "BCC")]);
 
     public void Apply(Step step, Ending ending, Outcome outcome)
     {
@@ -101,6 +104,7 @@ internal sealed class World
     private void Apply(Step step, KnownChannel channel, Command command)
     {
         Table arguments = command.Arguments;
+        BlindCopies.UnionWith(KeysIn(command, "BCC"));
         switch (command.Name)
         {
             case "exchange.declare" when !arguments.Is("passive") && arguments.Text("exchange").StartsWith('$'):
