@@ -27,7 +27,8 @@ public sealed class PageCodecTests
     [Fact]
     public void Histories_and_their_copies_are_read_as_they_were_written()
     {
-        List<QueuedMessage> letters = PageOf([Rejected, null, Retried, Rejected with { Copies = 300 }, Retried, Rejected]);
+        DeathHistory again = Retried with { LastSource = "other" };
+        List<QueuedMessage> letters = PageOf([Rejected, null, again, Retried, Rejected with { Copies = 300 }, Retried, again, Rejected]);
         AssertHolds(letters, PageCodec.Encode(letters));
     }
 
@@ -54,6 +55,6 @@ public sealed class PageCodecTests
         expected.Select(Describe), PageCodec.Decode(page, new SimulatedHost(new(1), new()).Host.Streams).Select(Describe));
 
     private static object Describe(QueuedMessage letter) => (
-        letter.Position, letter.Deaths?.Exchange, letter.Deaths?.RoutingKey, letter.Deaths?.Copies,
+        letter.Position, letter.Deaths?.Exchange, letter.Deaths?.RoutingKey, letter.Deaths?.Copies, letter.Deaths?.LastSource,
         string.Concat(letter.Deaths?.Deaths.Select(death => (death, death.Exchange is null, death.RoutingKey is null)) ?? []));
 }
