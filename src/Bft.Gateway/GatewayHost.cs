@@ -34,7 +34,7 @@ internal static class GatewayHost
             client.DataDirectory!, "gateway", $"{client.Cluster.Committee.Cluster.ToString()[..16]}-{key.ToString()[..16]}"));
         FileDisk.At(folder);
         using DirectoryLock directory = DirectoryLock.TryTake(folder)
-            ?? throw new GatewayException($"another gateway is using {folder}. Each gateway needs its own key.");
+            ?? throw new GatewayException($"another gateway is using {folder}. Each gateway needs its own key, and a standby its own --data.");
         StateMove move = new(folder, monitoring.Log);
         bool isAllInTopic = options.IsStandby || move.IsBegun;
         if (options.Amqp is not null || isAllInTopic)

@@ -28,7 +28,7 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
 
     public static Option<TimeSpan?> Timeout { get; } = Options.Timeout("How long to wait for each answer. Default: 30s.");
 
-    /// <summary>Whether the last refusal was of the login or the virtual host, so that no call can succeed.</summary>
+    /// <summary>Whether the last refusal was of the virtual host, so that no call can succeed.</summary>
     public bool IsShutOut { get; private set; }
 
     public static string VhostOf(Session session) =>
@@ -114,13 +114,25 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
             Begin(Method.ConnectionStartOk).LongBytes(FieldTable.Of(("capabilities", FieldValue.Of(capabilities))).Bytes.Span)
                 .ShortText("PLAIN").LongBytes(Encoding.UTF8.GetBytes($"\0{login[0]}\0{login[1]}")).ShortText("en_US").Written,
             cancellationToken);
-        await ReadAsync(cancellationToken);
+        await AwaitLoginAsync(cancellationToken);
         await SendAsync(0, Begin(Method.ConnectionTuneOk).U16(1).U32(Frame.BytesMax).U16(0).Written, cancellationToken);
         await SendAsync(0, Begin(Method.ConnectionOpen).ShortText(WireText.FromUnicode(vhost)).U16(0).Written, cancellationToken);
         await ReadAsync(cancellationToken);
         await SendAsync(1, Begin(Method.ChannelOpen).U8(0).Written, cancellationToken);
         await ReadAsync(cancellationToken);
         IsShutOut = false;
+    }
+
+    private async Task AwaitLoginAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await ReadAsync(cancellationToken);
+        }
+        catch (AmqpException)
+        {
+            throw new CommandException(ExitCode.Invalid, $"the gateway at {Address} has refused the user or the password of the URL.");
+        }
     }
 
     private async Task<Stream> DialAsync(CancellationToken cancellationToken)

@@ -69,6 +69,7 @@ internal sealed class DefinitionsFile
         int bits = (Flag(entry, "durable", true) ? 2 : 0) | (Flag(entry, "auto_delete", false) ? 4 : 0)
             | (Flag(entry, "internal", false) ? 8 : 0);
         return name is "" or "amq.direct" or "amq.fanout" or "amq.topic" or "amq.headers" or "amq.match" ? null
+            : IsReserved(name) ? new Definition("exchange", VhostOf(entry), name) { Obstacle = "It is RabbitMQ's own." }
             : new Definition("exchange", VhostOf(entry), name)
             {
                 Obstacle = ProblemOf(() => ExchangeSettings.TypeOf(type)) is null ? null
@@ -83,12 +84,16 @@ internal sealed class DefinitionsFile
         const string TypeArgument = "x-queue-type";
         (string name, FieldTable arguments) = (Text(entry, "name"), ArgumentsOf(entry));
         arguments = arguments[TypeArgument]?.Text == "undefined" ? arguments.Without(TypeArgument) : arguments;
+        if (arguments[TypeArgument] is null && OptionalText(entry, "type") is "quorum" or "stream")
+        {
+            arguments = arguments.With(TypeArgument, FieldValue.Of(Text(entry, "type")));
+        }
+
         QueueSettings settings = new(Flag(entry, "durable", true), Flag(entry, "auto_delete", false), arguments);
         return new Definition("queue", VhostOf(entry), name)
         {
-            Obstacle = arguments[TypeArgument]?.Text == "stream" || OptionalText(entry, "type") == "stream"
-                ? "A gateway has no stream queues. A topic of Bft does their job."
-                : name is "" ? "It has no name."
+            Obstacle = arguments[TypeArgument]?.Text == "stream" ? "A gateway has no stream queues. A topic of Bft does their job."
+                : name is "" || IsReserved(name) ? "Only a broker can choose such a name."
                 : ProblemOf(() => settings.Validate("the queue", isExclusive: false)),
             Ignored = [.. settings.Ignored],
             Declaration = AmqpCaller.Begin(Method.QueueDeclare, name).U8((settings.IsDurable ? 2 : 0) | (settings.IsAutoDelete ? 8 : 0))
@@ -114,7 +119,8 @@ internal sealed class DefinitionsFile
         {
             Obstacle = kind is not ("queue" or "exchange") ? $"Its destination has the unknown type '{kind}'."
                 : _leftOut.Contains(("exchange", vhost, source)) || _leftOut.Contains((kind, vhost, target))
-                    || source.StartsWith("amq.rabbitmq.", StringComparison.Ordinal) ? "A gateway cannot have one of its ends."
+                    || source.StartsWith("amq.rabbitmq.", StringComparison.Ordinal)
+                    ? "A gateway cannot have one of its ends."
                 : null,
             Declaration = AmqpCaller.Begin(kind == "queue" ? Method.QueueBind : Method.ExchangeBind, target)
                 .ShortText(WireText.FromUnicode(source)).ShortText(WireText.FromUnicode(key)).Flag(false)
@@ -166,6 +172,8 @@ internal sealed class DefinitionsFile
             return $"A gateway refuses it: {WireText.ToUnicode(error.Message)}.";
         }
     }
+
+    private static bool IsReserved(string name) => name.StartsWith("amq.", StringComparison.Ordinal);
 
     private static string? VhostOf(JsonElement entry) => OptionalText(entry, "vhost");
 

@@ -21,7 +21,7 @@ internal static class ImportCommand
         Takes = [FileName, AmqpCaller.Url, DryRun, AmqpCaller.Timeout],
         Examples = """
             Examples:
-              rabbitmqctl export_definitions definitions.json
+              rabbitmqctl export_definitions "$PWD/definitions.json"
               bft queues import definitions.json --dry-run
               bft queues import definitions.json --url amqps://admin:secret@gateway.example.org
 

@@ -193,8 +193,8 @@ internal sealed class MessageMapping(Hub hub)
 
         // Without the option's header, one that the sender has chosen must not pass for the verified one.
         shown = hub.Options.HasPublisherHeader ? shown.With(PublisherHeader, ValueOf(publisher)) : shown.Without(PublisherHeader);
-        return new Content(exchange, key, shown == headers ? properties : properties.With(shown), body)
-            { Copies = Content.CopiesIn(headers) };
+        properties = shown == headers ? properties : properties.With(shown);
+        return new Content(exchange, key, properties, body) { Copies = Content.CopiesIn(headers) };
     }
 
     private FieldValue ValueOf(PublicKey publisher)

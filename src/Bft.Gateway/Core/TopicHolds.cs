@@ -123,9 +123,11 @@ internal sealed class TopicHolds(Hub hub)
             }
 
             OnAsked(needs);
-            if (!hub.Options.VirtualHosts.Any(host => host.Topic == feed.Topic) && state?.Store.BytesUnder(feed.Topic.Name).Value > 0)
+            bool hasOtherQueues =
+                !hub.Options.VirtualHosts.Any(host => host.Topic == feed.Topic) && state?.Store.BytesUnder(feed.Topic.Name).Value > 0;
+            if (hasOtherQueues || (hub.State is FileStore && state?.Store.JsonBytes > 0))
             {
-                // The saved queues of a virtual host that this run does not serve may need anything.
+                // Saved queues, sessions and cursors that this run does not serve may need anything.
                 needs.AddFrom(new Cursor(feed.Topic));
             }
         }

@@ -8,6 +8,9 @@ internal sealed record User(string Name, IReadOnlyList<string> Publish, IReadOnl
     /// <summary>Everybody, on a gateway without a users file.</summary>
     public static User Anonymous { get; } = new("", ["*"], ["*"]);
 
+    /// <summary>Whether it may set any user-id in an AMQP message, as a shovel must.</summary>
+    public bool IsImpersonator { get; init; }
+
     /// <summary>The hash of the password with which this user logs in.</summary>
     public string Password { get; init; } = "";
 

@@ -46,8 +46,16 @@ internal sealed class UserFile
         UserFile file = new();
         foreach (YamlNode node in yaml.Sequence(yaml.Fields(root, ["users"], "the users file").Required("users"), "users"))
         {
-            YamlFields fields = yaml.Fields(node, ["name", "password", "publish", "read"], "a user");
-            User user = new(yaml.Text(fields.Required("name")), Patterns(fields["publish"], "publish"), Patterns(fields["read"], "read"));
+            YamlFields fields = yaml.Fields(node, ["name", "password", "publish", "read", "impersonator"], "a user");
+            User user = new(yaml.Text(fields.Required("name")), Patterns(fields["publish"], "publish"), Patterns(fields["read"], "read"))
+            {
+                IsImpersonator = fields["impersonator"] is { } flag && yaml.Text(flag) switch
+                {
+                    "true" => true,
+                    "false" => false,
+                    _ => throw yaml.Fault(flag, "impersonator must be true or false."),
+                },
+            };
             PasswordHash hash = PasswordHash.Parse(yaml.Text(fields.Required("password")))
                 ?? throw yaml.Fault(fields.Required("password"), "the password must be a hash. Make one with `bft gateway password`.");
             if (user.Name.Contains(':', StringComparison.Ordinal) || !file._users.TryAdd(user.Name, new(user with { Password = hash.ToString() }, hash)))

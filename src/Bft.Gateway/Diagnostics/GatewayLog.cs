@@ -185,7 +185,7 @@ internal static partial class GatewayLog
     [LoggerMessage(753, LogLevel.Warning, "The witnesses keep finished messages for now: {Reason}")]
     public static partial void NotReleased(this ILogger log, string reason);
 
-    [LoggerMessage(754, LogLevel.Information, "Waiting as a standby, because another process with this key is active.")]
+    [LoggerMessage(754, LogLevel.Information, "Waiting as a standby, until no other process with this key is active.")]
     public static partial void WaitingAsStandby(this ILogger log);
 
     [LoggerMessage(755, LogLevel.Information, "Taking over, because no other process with this key is active.")]
@@ -205,8 +205,13 @@ internal static partial class GatewayLog
     public static partial void StateFileIgnored(this ILogger log, string file, string topic);
 
     [LoggerMessage(759, LogLevel.Warning,
-        "The topic {Topic} holds sessions, cursors and retained messages, which only a gateway with --standby serves.")]
+        "The topic {Topic} holds sessions, cursors and retained messages, which only a gateway with --standby serves. "
+        + "Until one does, --until-done keeps all messages for them.")]
     public static partial void TopicStateIgnored(this ILogger log, string topic);
+
+    [LoggerMessage(761, LogLevel.Warning,
+        "The sessions, cursors and retained messages in {File} move to the topic only if this is the first standby to be ready.")]
+    public static partial void StateFileWaits(this ILogger log, string file);
 
     [LoggerMessage(760, LogLevel.Warning, "The argument {Argument} has no effect at this gateway. It was first given for queue {Queue}.")]
     public static partial void ArgumentIgnored(this ILogger log, string argument, string queue);

@@ -104,8 +104,9 @@ internal sealed class MessageMap(Hub hub)
     public void ReportLosses(TopicFeed feed, Entry entry, bool hasSubscribers)
     {
         // A routing key may have any character. An AMQP message is lost to nobody unless MQTT would deliver or retain it.
+        Entry whole = entry.Large?.Manifest is null ? entry : entry.WithBody(default);
         if (entry.IsHidden(hub.Time) || !IsInUse
-            || (!hasSubscribers && entry.FindHeader(Entry.RoutingKeyHeader) is not null && !entry.IsRetained))
+            || (!hasSubscribers && whole.FindHeader(Entry.RoutingKeyHeader) is not null && !entry.IsRetained))
         {
             return;
         }

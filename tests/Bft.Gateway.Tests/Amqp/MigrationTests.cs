@@ -40,6 +40,19 @@ public sealed class MigrationTests(GatewayCluster cluster)
     }
 
     [Fact]
+    public async Task A_large_body_reaches_a_waiting_consumer_despite_the_queues_limits()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());
+        using RawAmqp producer = await gateway.OpenAmqpAsync(), worker = await gateway.OpenAmqpAsync();
+        await worker.DeclareAsync("q", ("x-message-ttl", 0L), ("x-max-length-bytes", 1000L));
+        await worker.ConsumeAsync("q");
+
+        await producer.ConfirmAsync(new Command("basic.publish", ("routing-key", "q")) { Body = new byte[3 << 20] });
+
+        Assert.Equal(3 << 20, (await worker.NextAsync()).Body.Length);
+    }
+
+    [Fact]
     public async Task Without_the_publisher_header_nobody_can_send_one()
     {
         await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp() with { HasPublisherHeader = false });

@@ -23,8 +23,8 @@ public sealed class FeedReaderTests(GatewayCluster cluster)
         using CancellationTokenSource stop = new(TimeSpan.FromMinutes(2));
         GatewayOptions options = new() { Topics = [topic], Log = TextWriter.Null };
         GatewayProcess process = new(bus, options, monitoring, bus.Client.DataDirectory!);
-        using Hub hub = new(process, new StateLock(), new TopicStore(null, NullLogger.Instance), null)
-            { Stopping = stop.Token, Stopped = stop.Token };
+        TopicStore store = new(null, NullLogger.Instance);
+        using Hub hub = new(process, new StateLock(), store, null) { Stopping = stop.Token, Stopped = stop.Token };
         TopicFeed feed = new(hub, topic, new Cursor(topic));
         int wakes = 0, read = 0;
         FeedReader reader = new(feed, new Cursor(topic), () => wakes++, gap => Assert.Fail($"{gap} is no gap."));

@@ -171,7 +171,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     private PublishMarks Check(Content sent)
     {
         (string? user, FieldTable headers) = (sent.Properties.Text(Property.UserId), sent.Properties.Headers);
-        if (user is not null && user != client.Login)
+        if (user is not null && user != client.Login && !client.User.IsImpersonator)
         {
             throw AmqpException.Precondition($"user_id property set to '{user}' but authenticated user was '{client.Login}'");
         }

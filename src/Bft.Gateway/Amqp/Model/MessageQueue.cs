@@ -7,10 +7,12 @@ internal sealed class MessageQueue : Declaration
 {
     private const int WindowBytesMin = 64 * 1024;
     private const int FastDrainMs = 2000;
+    private const int AwaitedRecheckMs = 100;
 
     private readonly VirtualHost _host;
     private readonly UnsavedSettlements? _unsaved;
     private readonly QueueExpiry? _expiry;
+    private QueuedMessage? _awaited; // a large message that would have gone straight to a consumer
     private long _windowBytes;
     private long _fetchedAt;
     private long _untilReadAhead;
@@ -99,6 +101,7 @@ internal sealed class MessageQueue : Declaration
         }
         else
         {
+            _awaited = Store.Ready == 1 && content.MissingBodyBytes > 0 && Consumers.Peek() is not null ? message : _awaited;
             KeepContentIfRoom(message);
             DropOverflow();
             _host.Schedule(this);
@@ -119,7 +122,7 @@ internal sealed class MessageQueue : Declaration
         QueuedMessage? head = Store.Peek();
         if (head is { ExpiresAt: > 0 })
         {
-            _host.SetTimer(this, head.ExpiresAt);
+            _host.SetTimer(this, IsAwaited(head) ? _host.Now + AwaitedRecheckMs : head.ExpiresAt);
         }
 
         // Deliveries come first, or a dead letter that returns to this queue could push out a message with a consumer.
@@ -128,6 +131,7 @@ internal sealed class MessageQueue : Declaration
             return DeadLetters.Step();
         }
 
+        _awaited = null;
         Deliver(consumer, head);
         return true;
     }
@@ -331,14 +335,19 @@ internal sealed class MessageQueue : Declaration
     }
 
     private bool IsDead(QueuedMessage message) =>
-        message.IsLost || (message.ExpiresAt != 0 && message.ExpiresAt <= _host.Now) || IsOverDeliveryLimit(message);
+        message.IsLost || (message.ExpiresAt != 0 && message.ExpiresAt <= _host.Now && !IsAwaited(message))
+        || IsOverDeliveryLimit(message);
+
+    /// <summary>Tells whether a consumer waits only for the gateway to fetch the body. No TTL or length limit ends that.</summary>
+    private bool IsAwaited(QueuedMessage? message) =>
+        _awaited is not null && message?.Position == _awaited.Position && Consumers.Peek() is not null;
 
     /// <summary>A waiting message can be so too, because earlier releases saved their waiting dead letters as messages.</summary>
     private bool IsOverDeliveryLimit(QueuedMessage message) => Settings.IsQuorum && message.Returns > Settings.ReturnsMax;
 
     private bool DropOverflow()
     {
-        bool drops = Settings.Overflow == Overflow.DropHead && IsTooLong;
+        bool drops = Settings.Overflow == Overflow.DropHead && IsTooLong && !IsAwaited(Store.Peek());
         if (drops)
         {
             DeadLetters.Add(Store.Peek()!, DeathCause.TooLong);

@@ -26,6 +26,11 @@ internal sealed class StateMove(string folder, ILogger log)
                 + FormattableString.Invariant($"Give that topic a retention of at least {(8 * bytes / 1_000_000) + 1}MB."));
         }
 
+        if (bytes > 0)
+        {
+            log.StateFileWaits(FilePath);
+        }
+
         if (!IsBegun)
         {
             FileDisk disk = FileDisk.At(folder);
