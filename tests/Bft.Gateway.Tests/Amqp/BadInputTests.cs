@@ -76,7 +76,8 @@ public sealed class BadInputTests(GatewayCluster cluster)
     [Fact]
     public async Task Full_queues_that_dead_letter_to_each_other_come_to_rest()
     {
-        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());
+        await using LocalGateway gateway =
+            await cluster.StartAsync(options => options.WithAmqp() with { Limits = new() { DeadLetterCopies = 100 } });
         using RawAmqp client = await gateway.OpenAmqpAsync();
         for (int number = 0; number < 10; number++)
         {
