@@ -26,7 +26,6 @@ public sealed class Subscription : ISubscription
     private int _loops; // guarded: a running loop may still take the rest of its batch
     private DeliveredBatch? _current;
     private TopicEvent? _news; // a purge or gaps that a follower has yet to get
-    private bool _yieldsNews;
     private int _taken;
 
     internal Subscription(
@@ -169,7 +168,6 @@ public sealed class Subscription : ISubscription
 
         try
         {
-            _yieldsNews = true;
             while (await MoveNextAsync(cancellationToken).ConfigureAwait(false))
             {
                 if (_news is { } news)
@@ -268,7 +266,7 @@ public sealed class Subscription : ISubscription
                 if (next.Purge is { } purge)
                 {
                     TopicPurged told = await ForgetAsync(purge, cancellationToken).ConfigureAwait(false);
-                    if (!_yieldsNews)
+                    if (!_loop.IsFollowed)
                     {
                         continue;
                     }
@@ -328,7 +326,7 @@ public sealed class Subscription : ISubscription
         List<SlotsSkipped> gaps = [];
         while (_loop.Deliveries.TryPeek(out DeliveryInOrder next) && next.Gap is { } gap && _loop.Deliveries.TryRead(out _))
         {
-            gaps.Add(gap);
+            gaps.Add(gap.Take());
         }
 
         return gaps;

@@ -16,7 +16,7 @@ internal delegate void ReceiverInput(ReceiverDriver driver);
 
 /// <summary>A batch on its way to the application, or a purge or a gap in its place among the batches.</summary>
 internal readonly record struct DeliveryInOrder(
-    ReceivedBatch Covered, bool IsPossibleRepeat, Purge? Purge = null, SlotsSkipped? Gap = null);
+    ReceivedBatch Covered, bool IsPossibleRepeat, Purge? Purge = null, QueuedGap? Gap = null);
 
 /// <summary>Owns a subscription's driver: one task feeds it and does what it decides. Everything else talks to it through a bounded channel.</summary>
 internal sealed class SubscriberLoop : IReceiverOutputs
@@ -30,7 +30,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     private readonly Action<ClientNotice> _notify;
     private readonly Action<SlotsSkipped>? _onSkipped;
     private readonly bool _reportsSkips;
-    private readonly bool _queuesGaps;
+    private readonly Dictionary<StreamId, QueuedGap> _lastGaps = []; // bound: the topic's streams
     private readonly ReadingEnd? _until;
     private readonly Channel<ReceiverInput> _inputs = Channel.CreateBounded<ReceiverInput>(new BoundedChannelOptions(InputsMax) { SingleReader = true });
     private readonly Channel<DeliveryInOrder> _deliveries = Channel.CreateUnbounded<DeliveryInOrder>(new UnboundedChannelOptions { SingleReader = true, SingleWriter = true });
@@ -52,7 +52,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         _notify = notify;
         _reportsSkips = options is { IsEndSearch: false, IsTailSearch: false, ExpectsGaps: false };
         _onSkipped = options.OnSkipped;
-        _queuesGaps = options.IsFollowed;
+        IsFollowed = options.IsFollowed;
         _until = options.Until is { } end ? new ReadingEnd(cursor?.Cursor ?? options.StartAt ?? new Cursor(topic), end) : null;
         Use(connections, session);
         options = options with { FirstServing = options.FirstServing ?? ChooseFirst(connections) };
@@ -60,6 +60,9 @@ internal sealed class SubscriberLoop : IReceiverOutputs
     }
 
     public ReceiverDriver Driver { get; private set; }
+
+    /// <summary>Whether the reader gets gaps and purges among the batches.</summary>
+    public bool IsFollowed { get; }
 
     /// <summary>Whether the loop has delivered all before the end that its options name.</summary>
     public bool HasReachedEnd => _until is { IsReached: true };
@@ -194,6 +197,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     void IReceiverOutputs.Purged(Purge purge)
     {
+        _lastGaps.Clear();
         _deliveries.Writer.TryWrite(new DeliveryInOrder(default!, false, purge));
         _until?.OnPurged(purge);
     }
@@ -217,9 +221,10 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         if (notice is SlotsSkipped skipped)
         {
             _onSkipped?.Invoke(skipped);
-            if (_queuesGaps)
+            if (IsFollowed && _lastGaps.GetValueOrDefault(skipped.Stream)?.TryExtend(skipped) != true)
             {
-                _deliveries.Writer.TryWrite(new DeliveryInOrder(default!, false, Gap: skipped));
+                QueuedGap gap = _lastGaps[skipped.Stream] = new QueuedGap(skipped);
+                _deliveries.Writer.TryWrite(new DeliveryInOrder(default!, false, Gap: gap));
             }
 
             _until?.OnSkipped(skipped);
