@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using Bft.Cli.Clusters;
 using Bft.Cli.Messaging;
 using Bft.Cli.Output;
@@ -39,6 +40,21 @@ internal static class QueuesCommand
             """,
     };
 
+    /// <summary>
+    /// A gateway may have the name of a subcommand, and `bft queues purge` then lists it. So a line that the subcommand refuses
+    /// is returned with that word as the argument. Any other line gives null.
+    /// </summary>
+    public static string[]? AsListing(ParseResult parse)
+    {
+        if (parse.CommandResult is not { Parent: CommandResult parent, IdentifierToken: var name }
+            || !parent.Command.Arguments.Contains(GatewayName) || UsageProblem.Of(parse) is null)
+        {
+            return null;
+        }
+
+        return [.. parse.Tokens.Where(token => !ReferenceEquals(token, name)).Select(token => token.Value), "--", name.Value];
+    }
+
     private static async Task RunAsync(Session session)
     {
         CommandException.ThrowIf(session.Get(GatewayName) is "", "the gateway's name must not be empty.");
@@ -71,7 +87,9 @@ internal static class QueuesCommand
         ClientEntry? Find(ClusterFile cluster) => cluster.ClientNamed(name, connection.Client.Identity);
         CommandException.ThrowIf(
             !connection.MayHold(cluster => Find(cluster) is not null),
-            $"no client has the name '{name}'. Without a name, `bft queues` lists all gateways.");
+            name is "import" or "purge"
+                ? $"`bft queues {name}` needs an argument. Try: bft queues {name} --help"
+                : $"no client has the name '{name}'. Without a name, `bft queues` lists all gateways.");
         string full = Find(connection.Cluster)?.Name ?? name;
         _ = connection.ReadableTopic(BuiltInTopics.GatewayStatus + full);
         return full;

@@ -12,7 +12,7 @@ public sealed class QueuesTests
     [Fact]
     public async Task The_newest_report_of_the_gateways_own_key_is_shown_with_escaped_names()
     {
-        using TestCluster cluster = new(hasDirectory: false, "edge", "other");
+        using TestCluster cluster = new(hasDirectory: false, "edge", "other", "purge");
         await cluster.StartAsync(0, 1, 2, 3);
         await PublishAsync("other", Report("2020-01-03T00:00:00Z", "forged"));
         Assert.StartsWith("No gateway", (await cluster.OkAsync("queues", "-i", "other")).Output, StringComparison.Ordinal);
@@ -27,6 +27,9 @@ public sealed class QueuesTests
         Assert.Contains("no room for 7 of", result.Output, StringComparison.Ordinal);
         Assert.Equal([null, "red\e[31m"], events.Select(one => one.TryGetProperty("name", out JsonElement name) ? name.GetString() : null));
         Assert.Equal(1, (await cluster.RunAsync("queues", "nobody", "-i", "other")).ExitCode);
+
+        // A gateway may have the name of a subcommand.
+        Assert.Contains("'purge' has no report", (await cluster.OkAsync("queues", "purge", "-i", "other")).Output, StringComparison.Ordinal);
 
         Task PublishAsync(string identity, string report, params string[] more) =>
             cluster.OkAsync(["publish", "gateway-status/edge", "--message", report, "-i", identity, .. more]);
