@@ -35,7 +35,7 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
         UrlOf(session).AbsolutePath is { Length: > 1 } path ? Uri.UnescapeDataString(path[1..]) : "/";
 
     /// <summary>Begins a method of the class exchange or queue with its first name.</summary>
-    public static FieldWriter Begin(Method method, string name) => Begin(method).U16(0).ShortText(WireText.FromUnicode(name));
+    public static FieldWriter Begin(Method method, string name) => FieldWriter.Of(method).U16(0).ShortText(WireText.FromUnicode(name));
 
     /// <summary>Returns the arguments of the answer.</summary>
     /// <exception cref="AmqpException">The gateway has refused.</exception>
@@ -83,8 +83,6 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
 
     private string Address => FormattableString.Invariant($"{_url.Host}:{Port}");
 
-    private static FieldWriter Begin(Method method) => new FieldWriter().U32((uint)method);
-
     /// <summary>The error does not repeat the URL, which may hold a password.</summary>
     private static Uri UrlOf(Session session) =>
         Uri.TryCreate(session.Get(Url) ?? Environment.GetEnvironmentVariable(UrlVariable) ?? "amqp://localhost",
@@ -104,21 +102,22 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
             await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions { TargetHost = _url.IdnHost }, cancellationToken);
         }
 
-        (_input, IsShutOut) = (PipeReader.Create(_stream), true);
+        _input = PipeReader.Create(_stream);
+        IsShutOut = true;
         string[] login = _url.UserInfo is "" ? ["guest", "guest"] : [.. _url.UserInfo.Split(':', 2).Select(Uri.UnescapeDataString), ""];
         FieldTable capabilities = FieldTable.Of(("authentication_failure_close", FieldValue.Of(true)));
         await _stream.WriteAsync(Frame.ProtocolHeader.ToArray(), cancellationToken);
         await ReadAsync(cancellationToken);
         await SendAsync(
             0,
-            Begin(Method.ConnectionStartOk).LongBytes(FieldTable.Of(("capabilities", FieldValue.Of(capabilities))).Bytes.Span)
+            FieldWriter.Of(Method.ConnectionStartOk).LongBytes(FieldTable.Of(("capabilities", FieldValue.Of(capabilities))).Bytes.Span)
                 .ShortText("PLAIN").LongBytes(Encoding.UTF8.GetBytes($"\0{login[0]}\0{login[1]}")).ShortText("en_US").Written,
             cancellationToken);
         await AwaitLoginAsync(cancellationToken);
-        await SendAsync(0, Begin(Method.ConnectionTuneOk).U16(1).U32(Frame.BytesMax).U16(0).Written, cancellationToken);
-        await SendAsync(0, Begin(Method.ConnectionOpen).ShortText(WireText.FromUnicode(vhost)).U16(0).Written, cancellationToken);
+        await SendAsync(0, FieldWriter.Of(Method.ConnectionTuneOk).U16(1).U32(Frame.BytesMax).U16(0).Written, cancellationToken);
+        await SendAsync(0, FieldWriter.Of(Method.ConnectionOpen).ShortText(WireText.FromUnicode(vhost)).U16(0).Written, cancellationToken);
         await ReadAsync(cancellationToken);
-        await SendAsync(1, Begin(Method.ChannelOpen).U8(0).Written, cancellationToken);
+        await SendAsync(1, FieldWriter.Of(Method.ChannelOpen).U8(0).Written, cancellationToken);
         await ReadAsync(cancellationToken);
         IsShutOut = false;
     }
@@ -153,7 +152,7 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
 
     private async Task CloseAsync(CancellationToken cancellationToken)
     {
-        await SendAsync(0, Begin(Method.ConnectionClose).U16(200).ShortText("").U32(0).Written, cancellationToken);
+        await SendAsync(0, FieldWriter.Of(Method.ConnectionClose).U16(200).ShortText("").U32(0).Written, cancellationToken);
         await ReadAsync(cancellationToken);
     }
 

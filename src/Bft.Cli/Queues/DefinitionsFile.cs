@@ -7,6 +7,8 @@ namespace Bft.Cli.Queues;
 /// <summary>Reads what `rabbitmqctl export_definitions` and RabbitMQ's management API write.</summary>
 internal sealed class DefinitionsFile
 {
+    private const bool NotPassive = false;
+    private const bool NotExclusive = false;
     private const string UseUsersFile = "A gateway has its users and their rights in the file of --users.";
     private const string UseArguments = "A gateway has no policies. Declare the queues and exchanges with arguments instead.";
 
@@ -66,15 +68,14 @@ internal sealed class DefinitionsFile
     private static Definition? ExchangeOf(JsonElement entry)
     {
         (string name, string type) = (Text(entry, "name"), Text(entry, "type"));
-        int bits = (Flag(entry, "durable", true) ? 2 : 0) | (Flag(entry, "auto_delete", false) ? 4 : 0)
-            | (Flag(entry, "internal", false) ? 8 : 0);
-        return name is "" or "amq.direct" or "amq.fanout" or "amq.topic" or "amq.headers" or "amq.match" ? null
+        bool[] flags = [NotPassive, Flag(entry, "durable", true), Flag(entry, "auto_delete", false), Flag(entry, "internal", false)];
+        return Topology.BuiltInExchanges.Any(builtIn => builtIn.Name == name) ? null
             : IsReserved(name) ? new Definition("exchange", VhostOf(entry), name) { Obstacle = "It is RabbitMQ's own." }
             : new Definition("exchange", VhostOf(entry), name)
             {
                 Obstacle = ProblemOf(() => ExchangeSettings.TypeOf(type)) is null ? null
                     : $"A gateway has no exchanges of the type '{type}'.",
-                Declaration = AmqpCaller.Begin(Method.ExchangeDeclare, name).ShortText(WireText.FromUnicode(type)).U8(bits)
+                Declaration = AmqpCaller.Begin(Method.ExchangeDeclare, name).ShortText(WireText.FromUnicode(type)).Bits(flags)
                     .LongBytes(ArgumentsOf(entry).Bytes.Span).Written,
             };
     }
@@ -96,8 +97,8 @@ internal sealed class DefinitionsFile
                 : name is "" || IsReserved(name) ? "Only a broker can choose such a name."
                 : ProblemOf(() => settings.Validate("the queue", isExclusive: false)),
             Ignored = [.. settings.Ignored],
-            Declaration = AmqpCaller.Begin(Method.QueueDeclare, name).U8((settings.IsDurable ? 2 : 0) | (settings.IsAutoDelete ? 8 : 0))
-                .LongBytes(arguments.Bytes.Span).Written,
+            Declaration = AmqpCaller.Begin(Method.QueueDeclare, name)
+                .Bits(NotPassive, settings.IsDurable, NotExclusive, settings.IsAutoDelete).LongBytes(arguments.Bytes.Span).Written,
         };
     }
 
@@ -173,7 +174,7 @@ internal sealed class DefinitionsFile
         }
     }
 
-    private static bool IsReserved(string name) => name.StartsWith("amq.", StringComparison.Ordinal);
+    private static bool IsReserved(string name) => name.StartsWith(Topology.ReservedPrefix, StringComparison.Ordinal);
 
     private static string? VhostOf(JsonElement entry) => OptionalText(entry, "vhost");
 

@@ -11,6 +11,9 @@ internal sealed class FieldWriter(int capacity = 256)
 
     public ReadOnlyMemory<byte> Written => _buffer.WrittenMemory;
 
+    /// <summary>Begins a method in a buffer of its own.</summary>
+    public static FieldWriter Of(Method method) => new FieldWriter().U32((uint)method);
+
     public FieldWriter Clear()
     {
         _buffer.ResetWrittenCount();
@@ -24,6 +27,9 @@ internal sealed class FieldWriter(int capacity = 256)
     }
 
     public FieldWriter Flag(bool value) => U8(value ? 1 : 0);
+
+    /// <summary>Packs up to eight flags into a byte, with the first as its lowest bit.</summary>
+    public FieldWriter Bits(params bool[] flags) => U8(flags.Index().Sum(flag => flag.Item ? 1 << flag.Index : 0));
 
     public FieldWriter U16(int value)
     {

@@ -4,8 +4,6 @@ namespace Bft.Gateway.Amqp;
 /// <remarks>Where RabbitMQ differs from the specification, these follow RabbitMQ.</remarks>
 internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
 {
-    private const string ReservedPrefix = "amq.";
-
     private Topology Topology => client.Host.Topology;
 
     public async Task OnMethodAsync(Method method, FieldReader arguments)
@@ -29,8 +27,6 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         }
     }
 
-    private static FieldWriter Reply(Method method) => new FieldWriter().U32((uint)method);
-
     private static bool IsDurable(Declaration? declared) =>
         declared is Exchange exchange ? exchange.Settings.IsDurable : declared?.IsSaved != false;
 
@@ -38,7 +34,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         ? exchange
         : throw new AmqpException(ReplyCode.AccessRefused, "operation not permitted on the default exchange");
 
-    private static string NotReserved(string kind, string name) => !name.StartsWith(ReservedPrefix, StringComparison.Ordinal)
+    private static string NotReserved(string kind, string name) => !name.StartsWith(Topology.ReservedPrefix, StringComparison.Ordinal)
         ? name
         : throw new AmqpException(ReplyCode.AccessRefused, $"{kind} name '{name}' contains reserved prefix 'amq.*'");
 
@@ -62,7 +58,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         FieldTable table = arguments.Table();
         if (isPassive)
         {
-            return new(Reply(Method.ExchangeDeclareOk), isSilent, IsDurable(RequireExchange(NotDefault(name))), IsPassive: true);
+            return new(FieldWriter.Of(Method.ExchangeDeclareOk), isSilent, IsDurable(RequireExchange(NotDefault(name))), IsPassive: true);
         }
 
         FieldValue? alternate = table["alternate-exchange"];
@@ -80,7 +76,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
             Topology.Add(new Exchange(client.Host.Saved.NextNumber(), name, settings));
         }
 
-        return new(Reply(Method.ExchangeDeclareOk), isSilent, settings.IsDurable);
+        return new(FieldWriter.Of(Method.ExchangeDeclareOk), isSilent, settings.IsDurable);
     }
 
     private Outcome DeleteExchange(FieldReader arguments)
@@ -96,7 +92,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
                 : exchange);
         }
 
-        return new(Reply(Method.ExchangeDeleteOk), isSilent, IsDurable(exchange));
+        return new(FieldWriter.Of(Method.ExchangeDeleteOk), isSilent, IsDurable(exchange));
     }
 
     private Outcome Bind(Method method, FieldReader arguments)
@@ -131,7 +127,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
             }
         }
 
-        return new(Reply(method == Method.ExchangeUnbind ? Method.ExchangeUnbindOk : method + 1), isSilent,
+        return new(FieldWriter.Of(method == Method.ExchangeUnbind ? Method.ExchangeUnbindOk : method + 1), isSilent,
             IsDurable(source) && IsDurable(destination));
     }
 
@@ -146,7 +142,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
             channel.LastQueue = name == Topology.ReplyQueue || Topology.FindQueue(name) is not null
                 ? name
                 : throw Topology.NotFound("queue", name);
-            return new(Reply(Method.QueueDeclareOk).ShortText(name).Count(0).Count(1), isSilent, IsDurable: false);
+            return new(FieldWriter.Of(Method.QueueDeclareOk).ShortText(name).Count(0).Count(1), isSilent, IsDurable: false);
         }
 
         MessageQueue queue = isPassive
@@ -157,7 +153,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         client.Host.FireTimers();
         client.Host.Pump();
         return new(
-            Reply(Method.QueueDeclareOk).ShortText(queue.Name).Count(queue.Store.Ready).Count(queue.Consumers.All.Count),
+            FieldWriter.Of(Method.QueueDeclareOk).ShortText(queue.Name).Count(queue.Store.Ready).Count(queue.Consumers.All.Count),
             isSilent,
             queue.IsSaved,
             isPassive,
@@ -192,7 +188,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         (string name, bool isSilent) = (channel.QueueNamed(arguments.ShortText()), arguments.Bits()[0]);
         client.RequireRead();
         MessageQueue queue = channel.RequireQueue(name);
-        FieldWriter reply = Reply(Method.QueuePurgeOk).Count(queue.Store.Ready);
+        FieldWriter reply = FieldWriter.Of(Method.QueuePurgeOk).Count(queue.Store.Ready);
         queue.Purge();
         if (queue.IsSaved)
         {
@@ -212,7 +208,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
             : ifUnused && queue?.Consumers.All.Count > 0 ? "in use"
             : null;
         FieldWriter reply = obstacle is null
-            ? Reply(Method.QueueDeleteOk).Count(queue?.Store.Ready ?? 0)
+            ? FieldWriter.Of(Method.QueueDeleteOk).Count(queue?.Store.Ready ?? 0)
             : throw AmqpException.Precondition($"{Topology.Describe("queue", name)} {obstacle}");
         if (queue is not null)
         {

@@ -4,6 +4,7 @@ namespace Bft.Gateway.Amqp;
 /// <remarks>Names are <see cref="WireText"/>. Methods that refuse something throw <see cref="AmqpException"/>.</remarks>
 internal sealed class Topology
 {
+    public const string ReservedPrefix = "amq.";
     public const string TopicExchange = "amq.topic";
     public const string ReplyQueue = "amq.rabbitmq.reply-to";
 
@@ -18,18 +19,19 @@ internal sealed class Topology
     public Topology(VirtualHost host)
     {
         _host = host;
-        (string Name, ExchangeType Type)[] builtIn =
-        [
-            ("", ExchangeType.Direct), ("amq.direct", ExchangeType.Direct), ("amq.fanout", ExchangeType.Fanout),
-            (TopicExchange, ExchangeType.Topic), ("amq.headers", ExchangeType.Headers), ("amq.match", ExchangeType.Headers),
-        ];
-        foreach ((int index, (string name, ExchangeType type)) in builtIn.Index())
+        foreach ((int index, (string name, ExchangeType type)) in BuiltInExchanges.Index())
         {
             // Saved bindings name these exchanges by their negative numbers, so the order must stay.
             _exchanges[name] =
                 new Exchange(-1 - index, name, new(type, IsDurable: true, IsAutoDelete: false, IsInternal: false, null));
         }
     }
+
+    public static IReadOnlyList<(string Name, ExchangeType Type)> BuiltInExchanges { get; } =
+    [
+        ("", ExchangeType.Direct), ("amq.direct", ExchangeType.Direct), ("amq.fanout", ExchangeType.Fanout),
+        (TopicExchange, ExchangeType.Topic), ("amq.headers", ExchangeType.Headers), ("amq.match", ExchangeType.Headers),
+    ];
 
     public IReadOnlyCollection<Exchange> Exchanges => _exchanges.Values;
 
