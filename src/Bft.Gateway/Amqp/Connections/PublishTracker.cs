@@ -22,6 +22,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     private CancellationTokenSource? _publishing;
     private PublishPipeline<OutgoingMessage>? _pipeline;
     private int _unsettled;
+    private int _uncertifiedLarge; // under the lock
     private long _certifiedBytes;
     private long _progressAt;
     private volatile bool _isBlocked;
@@ -64,6 +65,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
             _progressAt = _unsettled == 0 ? Hub.Time.MonotonicMs : _progressAt;
             _pending.Enqueue(accepted?.Share() ?? client.Host.Pending.Begin(client.Host.Now));
             Count(1);
+            _uncertifiedLarge += message.IsLarge ? 1 : 0;
             client.State.Settlements.OnPublished();
         }
 
@@ -107,6 +109,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
             ? $"the queues are full ({client.Host.Room.Limit})"
             : _unsettled == 0 || Hub.Time.MonotonicMs - _progressAt <= BlockedAfterMs ? null
             : _certified.Count == _unsettled ? "its messages are certified, but the gateway has not routed them yet"
+            : _uncertifiedLarge > 0 && Hub.Readiness.HasQuorum ? "a large message is still on its way to the witnesses"
             : "no quorum of witnesses answers";
         if (_isBlocked != reason is not null)
         {
@@ -174,6 +177,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         using (Hub.StateLock.Enter())
         {
             _certified.Enqueue(message);
+            _uncertifiedLarge -= message.IsLarge ? 1 : 0;
             CountCertified(message.Bytes);
             _progressAt = Hub.Time.MonotonicMs;
             client.Feed.Trackers.Add(this);
