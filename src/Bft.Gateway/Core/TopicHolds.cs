@@ -47,12 +47,15 @@ internal sealed class TopicHolds(Hub hub)
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
 
     private readonly ConcurrentDictionary<Topic, TopicHold> _holds = []; // bound: the virtual hosts, and the feeds that name the gateway
+    private readonly HashSet<Topic> _unserved = []; // which the log has named; bound: the same
     private Dictionary<Topic, TopicNeeds> _saved = []; // the same
     private TimeSpan _lockTime;
-    private bool? _hasQueuesElsewhere;
+    private bool? _hasUnreadTopic;
 
     /// <summary>Is called under the lock, so that each protocol adds what it needs.</summary>
     public Action<TopicNeeds> OnAsked { get; set; } = _ => { };
+
+    private Topic OwnTopic => StateTopic.TopicOf(hub.Client, BuiltInTopics.Gateway);
 
     public TopicHold Of(Topic topic) => _holds.GetOrAdd(topic, static (name, client) => new TopicHold(client, name), hub.Client);
 
@@ -82,12 +85,12 @@ internal sealed class TopicHolds(Hub hub)
 
     private async Task ReportAsync(StateTopic? state, CancellationToken cancellationToken)
     {
+        _hasUnreadTopic ??= state is null && await HasOwnTopicAsync(cancellationToken);
         Dictionary<Topic, TopicNeeds> needs = hub.StateLock.Locked(() => Collect(state));
         if (needs.Any(one => !one.Value.IsSame(_saved.GetValueOrDefault(one.Key))))
         {
             await hub.StateLock.Locked(() => Task.WhenAll(hub.State.SaveAsync(), state?.Store.SaveAsync() ?? Task.CompletedTask))
                 .WaitAsync(cancellationToken);
-            await (state is null ? RequireNoQueuesAsync(cancellationToken) : Task.CompletedTask);
             _saved = needs;
         }
 
@@ -116,6 +119,12 @@ internal sealed class TopicHolds(Hub hub)
         Dictionary<Topic, TopicNeeds> all = [];
         foreach (TopicFeed feed in hub.Topics.Feeds.Where(feed => feed is { HasPosition: true, IsBarred: false } && IsHeld(feed.Topic)))
         {
+            if (HasUnservedState(feed.Topic, state))
+            {
+                ReportUnserved(feed.Topic);
+                continue;
+            }
+
             TopicNeeds needs = all[feed.Topic] = new TopicNeeds(feed.Head);
             foreach (Cursor reader in feed.ReaderPositions)
             {
@@ -123,13 +132,6 @@ internal sealed class TopicHolds(Hub hub)
             }
 
             OnAsked(needs);
-            bool hasOtherQueues =
-                !hub.Options.VirtualHosts.Any(host => host.Topic == feed.Topic) && state?.Store.BytesUnder(feed.Topic.Name).Value > 0;
-            if (hasOtherQueues || (hub.State is FileStore && state?.Store.JsonBytes > 0))
-            {
-                // Saved queues, sessions and cursors that this run does not serve may need anything.
-                needs.AddFrom(new Cursor(feed.Topic));
-            }
         }
 
         if (state?.Role.BeforeSnapshot is { } replaced && IsHeld(state.Topic))
@@ -144,15 +146,29 @@ internal sealed class TopicHolds(Hub hub)
     private bool IsHeld(Topic topic) => _holds.GetValueOrDefault(topic)?.MayHaveCopies == true
         || hub.Client.Cluster.PolicyFor(topic)?.UntilDone.Contains(hub.Client.Cluster.NameOf(hub.Client.Identity), StringComparer.Ordinal) == true;
 
-    /// <summary>A start without AMQP does not know the queues that earlier runs have saved.</summary>
-    private async Task RequireNoQueuesAsync(CancellationToken cancellationToken)
+    /// <summary>Queues, sessions and cursors that an earlier run has saved, and that this one does not serve, may need anything.</summary>
+    private bool HasUnservedState(Topic topic, StateTopic? state)
     {
-        Topic own = new(BuiltInTopics.Gateway + hub.Client.Cluster.NameOf(hub.Client.Identity));
-        _hasQueuesElsewhere ??= (await hub.Client.GetHeadAsync(own, cancellationToken)).Positions.Count > 0;
-        if (_hasQueuesElsewhere.Value)
+        if (state is null)
         {
-            throw new IOException(
-                $"This key has a state in '{own}', which may need the messages. Start with --amqp or --standby, or purge that topic.");
+            return _hasUnreadTopic == true;
+        }
+
+        bool servesQueues = hub.Options.Amqp is not null && hub.Options.VirtualHosts.Any(host => host.Topic == topic);
+        bool servesSessions = hub.State == state.Store;
+        return (!servesQueues && state.Store.BytesUnder(topic.Name).Value > 0) || (!servesSessions && state.Store.JsonBytes > 0);
+    }
+
+    private void ReportUnserved(Topic topic)
+    {
+        if (_unserved.Add(topic))
+        {
+            hub.Monitoring.OnNotReleased(
+                $"The topic '{OwnTopic}' holds a state that this gateway does not serve, and which may need all of '{topic}'. "
+                + "Start with the --amqp, --vhost and --standby of the earlier runs, or purge the first topic.");
         }
     }
+
+    private async Task<bool> HasOwnTopicAsync(CancellationToken cancellationToken) =>
+        (await hub.Client.GetHeadAsync(OwnTopic, cancellationToken)).Positions.Count > 0;
 }

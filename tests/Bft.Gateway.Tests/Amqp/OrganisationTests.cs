@@ -139,6 +139,30 @@ public sealed class OrganisationTests : IAsyncLifetime
         Assert.Equal("kept", (await again.NextAsync()).Text());
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task U2_a_gateway_releases_nothing_while_a_standby_has_sessions_that_it_does_not_serve(bool hasAmqp)
+    {
+        await ChangeAsync("acme", edit => edit.AddClient(NewKey("acme")));
+        await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*"], ["*"])));
+        await ChangeAsync("acme", edit => edit.KeepUntilDone(Orders, ["gate"]));
+        await using LocalGateway standby =
+            new(_cluster, "gate", options => options with { Topics = [new(Orders)], IsStandby = true }) { KeyFile = KeyOf("acme") };
+        await standby.StartAsync();
+        await standby.StopAsync();
+
+        await using LocalGateway plain =
+            new(_cluster, "gate", options => hasAmqp ? options.WithAmqp(Orders) : options with { Topics = [new(Orders)] })
+            {
+                KeyFile = KeyOf("acme"),
+                DataDirectory = Path.Combine(Path.GetDirectoryName(KeyOf("acme"))!, "other-disk"),
+            };
+        await plain.StartAsync();
+
+        await plain.LogsAsync($"which may need all of '{Orders}'");
+    }
+
     private string KeyOf(string organisation) =>
         Path.Combine(Path.GetDirectoryName(_cluster.ClusterFilePath)!, organisation, "identity.key");
 
