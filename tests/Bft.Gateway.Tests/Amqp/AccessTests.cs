@@ -17,7 +17,10 @@ public sealed class AccessTests(GatewayCluster cluster) : IDisposable
         string path = Path.Combine(_folder, "users.yaml"),
             hash = PasswordHash.Of("pässword"u8.ToArray(), PasswordHash.IterationsMin).ToString();
         string[] users =
-            ["users:", Line("writer", "publish"), Line("reader", "read"), $"  - {{name: nobody, password: '{hash}'}}"];
+        [
+            "users:", Line("writer", "publish"), Line("reader", "read"), $"  - {{name: nobody, password: '{hash}'}}",
+            Line("shovel", "impersonator: true, publish"),
+        ];
         await File.WriteAllLinesAsync(path, users);
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using X509Certificate2 certificate = new CertificateRequest("CN=localhost", key, HashAlgorithmName.SHA256)
@@ -33,6 +36,9 @@ public sealed class AccessTests(GatewayCluster cluster) : IDisposable
         await writing.BasicPublishAsync("", "q", false, new BasicProperties { UserId = "writer" }, "job"u8.ToArray());
         BasicGetResult job = (await reading.BasicGetAsync("q", autoAck: true))!;
         Assert.Equal(("job", "writer"), (Encoding.UTF8.GetString(job.Body.Span), job.BasicProperties.UserId));
+        await PublishAsAnnAsync(await ConnectAsync("shovel"));
+        Assert.Equal("ann", (await reading.BasicGetAsync("q", autoAck: true))!.BasicProperties.UserId);
+        Assert.Equal(406, await CodeOfAsync(() => PublishAsAnnAsync(writer)));
         Assert.Equal(403, await CodeOfAsync(() => writing.BasicGetAsync("q", autoAck: true)));
         Assert.Equal(403, await CodeOfAsync(async () => await (await writer.CreateChannelAsync()).QueuePurgeAsync("q")));
         Assert.Equal(403, await CodeOfAsync(() => reading.BasicPublishAsync("", "q", "job"u8.ToArray()).AsTask()));
@@ -46,6 +52,9 @@ public sealed class AccessTests(GatewayCluster cluster) : IDisposable
         reload.Set();
         await LocalGateway.UntilAsync(() => !reader.IsOpen);
         Assert.Equal((320, true), (reader.CloseReason!.ReplyCode, writer.IsOpen));
+
+        static async Task PublishAsAnnAsync(IConnection connection) => await (await connection.CreateChannelAsync(new(true, true)))
+            .BasicPublishAsync("", "q", false, new BasicProperties { UserId = "ann" }, "job"u8.ToArray());
 
         string Line(string name, string right) => $"  - {{name: {name}, password: '{hash}', {right}: ['*']}}";
 
