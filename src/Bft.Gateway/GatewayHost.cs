@@ -62,7 +62,9 @@ internal static class GatewayHost
     {
         GatewayOptions options = process.Options;
         Monitoring monitoring = process.Monitoring;
-        GatewayRun run = new(process, move);
+
+        // Only the first run claims at once, or two processes with state files would displace each other for ever.
+        GatewayRun run = new(process, move) { ClaimsAtOnce = !options.IsStandby || move!.IsDue };
         monitoring.Meter.CreateObservableGauge(
             "bft_gateway_active", () => run.IsActive ? 1 : 0, description: "1 while this process serves, and 0 while it is a standby.");
         using TelemetryExport? telemetry = TelemetryExport.Start(

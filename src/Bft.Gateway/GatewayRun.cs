@@ -16,6 +16,9 @@ internal sealed class GatewayRun(GatewayProcess process, StateMove? move)
     private readonly StateLock _stateLock = new();
     private volatile Hub? _hub;
 
+    /// <inheritdoc cref="RunRole.ClaimsAtOnce"/>
+    public bool ClaimsAtOnce { get; init; }
+
     public bool IsActive => _hub is { Stopping.IsCancellationRequested: false };
 
     public Probe Probe() => _hub?.Readiness.Probe() ?? new(true, false, process.Options.IsStandby ? "standby" : "restoring its state");
@@ -24,7 +27,7 @@ internal sealed class GatewayRun(GatewayProcess process, StateMove? move)
     /// <exception cref="RunEndedException">The run is superseded or cut off.</exception>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        StateTopic? topic = move is not null || process.Options.Amqp is not null ? new StateTopic(process, _stateLock) : null;
+        StateTopic? topic = move is not null || process.Options.Amqp is not null ? new(process, _stateLock, ClaimsAtOnce) : null;
         using CancellationTokenSource over = new();
         Task running = topic?.RunAsync(over.Token) ?? Task.CompletedTask;
         try
@@ -38,7 +41,7 @@ internal sealed class GatewayRun(GatewayProcess process, StateMove? move)
             {
                 using (_stateLock.Enter())
                 {
-                    move.Import(topic!.Store, topic.Topic);
+                    move.Import(topic!.Store, new NameMap(process.Options.Topics, process.Options.Root));
                 }
 
                 await RunWithAsync(topic.Store, topic, running, cancellationToken);

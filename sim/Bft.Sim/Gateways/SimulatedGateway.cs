@@ -24,7 +24,10 @@ internal sealed class SimulatedGateway
         Machine = machine;
         IsStandby = isStandby;
         Store = new TopicStore(null, NullLogger.Instance) { BytesMax = run.StateBytesMax };
-        Role = new RunRole(Store, run.State.Topic, isStandby, run.Random.NextInt64());
+        long random = run.Random.NextInt64();
+
+        // A standby that has a state file displaces the active gateway, as one without the option does.
+        Role = new RunRole(Store, run.State.Topic, isStandby, random) { ClaimsAtOnce = !isStandby || random % 16 == 0 };
     }
 
     public Machine Machine { get; }

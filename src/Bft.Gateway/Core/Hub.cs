@@ -29,7 +29,7 @@ internal sealed class Hub : IDisposable
         State = state;
         OwnTopic = ownTopic;
         Limits = state is TopicStore inTopic ? Options.Limits.Within(inTopic.BytesMax) : Options.Limits;
-        OldFiles = new Version1Files(process.Folder, Monitoring.Log) { AreOutdated = state.HasLoaded };
+        OldFiles = new Version1Files(process.Folder, Monitoring.Log) { AreOutdated = state.HasReadFile };
         Directory = new DirectoryWatch(this);
         Names = new NameMap(Options.Topics, Options.Root);
         CallsForTopics = Math.Max(1, (Client.Cluster.Edge.PerKeyMax ?? CallsByDefault) / 4);
@@ -38,6 +38,7 @@ internal sealed class Hub : IDisposable
         (Topics, Retained, Writer) = (new TopicSet(this), new RetainedStore(this), new TopicWriter(this, Publishers));
         (Unfinished, Readiness) = (new UnfinishedTopics(this), new Readiness(this));
         Holds = new TopicHolds(this);
+        KeepsJournals = process.PublisherOptions.KeepJournal;
     }
 
     public BftClient Client => Bus.Client;
@@ -67,7 +68,7 @@ internal sealed class Hub : IDisposable
     /// <summary>The files of the first version, until their content is committed.</summary>
     public Version1Files OldFiles { get; }
 
-    public bool KeepsJournals => !Options.IsStandby;
+    public bool KeepsJournals { get; }
 
     public DirectoryWatch Directory { get; }
 

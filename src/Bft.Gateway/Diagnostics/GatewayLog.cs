@@ -199,19 +199,13 @@ internal static partial class GatewayLog
         + "Raise that topic's retention for more.")]
     public static partial void LimitsLowered(this ILogger log, string topic, long retained, long queued);
 
-    [LoggerMessage(758, LogLevel.Warning,
-        "The sessions, cursors and retained messages in {File} are not used, because the topic {Topic} has others. "
-        + "The file is kept as .old.")]
-    public static partial void StateFileIgnored(this ILogger log, string file, string topic);
+    [LoggerMessage(758, LogLevel.Information,
+        "This gateway takes over at once, to move the sessions, cursors and retained messages in {Folder} to the topic {Topic}.")]
+    public static partial void MovingState(this ILogger log, string folder, string topic);
 
     [LoggerMessage(759, LogLevel.Warning,
-        "The topic {Topic} holds sessions, cursors and retained messages, which only a gateway with --standby serves. "
-        + "Until one does, --until-done keeps all messages for them.")]
+        "The topic {Topic} holds sessions, cursors and retained messages, which only a gateway with --standby serves.")]
     public static partial void TopicStateIgnored(this ILogger log, string topic);
-
-    [LoggerMessage(761, LogLevel.Warning,
-        "The sessions, cursors and retained messages in {File} move to the topic only if this is the first standby to be ready.")]
-    public static partial void StateFileWaits(this ILogger log, string file);
 
     [LoggerMessage(760, LogLevel.Warning, "The argument {Argument} has no effect at this gateway. It was first given for queue {Queue}.")]
     public static partial void ArgumentIgnored(this ILogger log, string argument, string queue);

@@ -56,6 +56,71 @@ public sealed class StandbyTests(GatewayCluster cluster)
         static async Task<JsonElement> MailAsync(LocalGateway gateway) => JsonElement.Parse(await gateway.Http.GetStringAsync("/inbox"));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    [Trait("Category", "CI")]
+    public async Task G4_a_state_file_adds_to_what_a_standby_has_that_came_first(bool hasSessions)
+    {
+        bool isStandby = false;
+        await using LocalGateway old = await cluster.StartAsync(options => options with { IsStandby = isStandby });
+        await SubscribeAsync(old, "sleeper", "both");
+        await old.PublishAsOtherAsync(TestMessages.Of("own", "queued"));
+        using (RawMqtt writer = await old.ConnectAsync("writer"))
+        {
+            await writer.PublishAsync(old.Packet("value", "kept", isRetained: true));
+        }
+
+        await old.StopAsync();
+        await old.PublishAsOtherAsync(TestMessages.Of("own", "between"));
+        await using LocalGateway early = old.Twin(isStandby: true);
+        await early.StartAsync();
+        string[] newSessions = hasSessions ? ["both", "newcomer"] : [];
+        await SubscribeAsync(early, newSessions);
+        using (RawMqtt writer = await early.ConnectAsync("writer"))
+        {
+            await writer.PublishAsync(early.Packet("own", "later"));
+        }
+
+        isStandby = true;
+        await old.StartAsync();
+        await early.LogsAsync("no longer the active gateway");
+        await old.PublishAsOtherAsync(TestMessages.Of("own", "end"));
+
+        Assert.Equal(["between", "later", "queued"], await ReadAllAsync("sleeper"));
+        foreach (string id in newSessions)
+        {
+            Assert.Equal(["later"], await ReadAllAsync(id));
+        }
+
+        using RawMqtt late = await old.ConnectAsync("late");
+        await late.SubscribeAsync($"{old.Name}/value");
+        Assert.Equal("kept", await late.ReadTextAsync());
+
+        static async Task SubscribeAsync(LocalGateway gateway, params string[] ids)
+        {
+            foreach (string id in ids)
+            {
+                using RawMqtt reader = await gateway.ConnectAsync(id, isDurable: true);
+                await reader.SubscribeAsync($"{gateway.Name}/own");
+            }
+        }
+
+        async Task<IEnumerable<string>> ReadAllAsync(string id)
+        {
+            using RawMqtt reader = await old.ConnectAsync(id, isDurable: true);
+            List<string> texts = [];
+            while (texts.Count < (id == "sleeper" ? 4 : 2))
+            {
+                texts.Add(await reader.ReadTextAsync());
+            }
+
+            await reader.PingAsync();
+            Assert.True(texts.Remove("end"));
+            return texts.Order(StringComparer.Ordinal);
+        }
+    }
+
     [Fact]
     [Trait("Category", "CI")]
     public async Task G4_a_displaced_standby_waits_and_takes_over_again()

@@ -41,7 +41,7 @@ internal readonly record struct Fence(long Commit, Moment At);
 /// </remarks>
 /// <param name="store">The state.</param>
 /// <param name="topic">The gateway's own topic.</param>
-/// <param name="isStandby">Whether it waits for a live run, and steps down when it is cut off.</param>
+/// <param name="isStandby">Whether it shows that it is alive, and steps down when it is cut off.</param>
 /// <param name="random">Tells it from another run with the same counter.</param>
 internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, long random)
 {
@@ -73,6 +73,9 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
         ForRuns,
         ForLease,
     }
+
+    /// <summary>Whether the run displaces a live one, and does not wait for its silence.</summary>
+    public required bool ClaimsAtOnce { get; init; }
 
     public RunPhase Phase { get; private set; }
 
@@ -257,7 +260,7 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
     private void ChangePhase(Moment now)
     {
         if (Phase == RunPhase.Waiting && _searching == Searching.No
-            && (!isStandby || _runs.HaveStoppedExcept(default) || _standby.IsRunSilent))
+            && (ClaimsAtOnce || _runs.HaveStoppedExcept(default) || _standby.IsRunSilent))
         {
             // The clock keeps the order when a purge has deleted the earlier runs' records.
             _run = new RunId(Math.Max(_runs.Newest.Counter + 1, now.WallMs), random);

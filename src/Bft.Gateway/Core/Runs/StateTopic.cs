@@ -28,14 +28,14 @@ internal sealed class StateTopic
     private readonly TaskCompletionSource<string> _displaced = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public StateTopic(GatewayProcess process, StateLock stateLock)
+    public StateTopic(GatewayProcess process, StateLock stateLock, bool claimsAtOnce)
     {
         _process = process;
         _stateLock = stateLock;
         Topic = TopicOf(Client, BuiltInTopics.Gateway);
         _reader = new StateReader(Client, Topic);
         Store = new TopicStore(stateLock, process.Monitoring.Log) { BytesMax = BytesMaxOf(Client.Cluster.PolicyFor(Topic)) };
-        Role = new RunRole(Store, Topic, process.Options.IsStandby, Random.Shared.NextInt64());
+        Role = new RunRole(Store, Topic, process.Options.IsStandby, Random.Shared.NextInt64()) { ClaimsAtOnce = claimsAtOnce };
     }
 
     public Topic Topic { get; }

@@ -23,7 +23,9 @@ internal sealed class FileStore : StateStore, IDisposable
         _file = new StateLog(folder);
         _stateLock = stateLock;
         _log = log;
-        OnLoaded(_file.ReadAndRepair(log));
+        Dictionary<string, ReadOnlyMemory<byte>> values = _file.ReadAndRepair(log);
+        HasReadFile = values.Count > 0;
+        OnLoaded(values);
     }
 
     public override string? Failure => _failure;

@@ -9,6 +9,11 @@ internal sealed class StateMove(string folder, ILogger log)
 {
     private const string MarkName = "state-in-topic";
 
+    private Dictionary<string, ReadOnlyMemory<byte>> _values = []; // bound: half of the topic's room
+
+    /// <summary>Whether the folder has a state that no other gateway can serve before this one has taken over.</summary>
+    public bool IsDue => _values.Count > 0 || Version1Files.AreIn(folder);
+
     private string FilePath => Path.Combine(folder, StateLog.Name);
 
     /// <summary>Whether a standby has used the folder. A start without the option must then not begin with an empty state.</summary>
@@ -18,7 +23,12 @@ internal sealed class StateMove(string folder, ILogger log)
     /// <exception cref="GatewayException">The file holds more than the topic may.</exception>
     public void Begin(Topic topic, long bytesMax)
     {
-        long bytes = Read().Sum(pair => (long)pair.Key.Length + pair.Value.Length);
+        using (StateLog file = new(folder))
+        {
+            _values = file.ReadAndRepair(log);
+        }
+
+        long bytes = _values.Sum(pair => (long)pair.Key.Length + pair.Value.Length);
         if (bytes > bytesMax / 2)
         {
             throw new GatewayException(
@@ -26,9 +36,9 @@ internal sealed class StateMove(string folder, ILogger log)
                 + FormattableString.Invariant($"Give that topic a retention of at least {(8 * bytes / 1_000_000) + 1}MB."));
         }
 
-        if (bytes > 0)
+        if (IsDue)
         {
-            log.StateFileWaits(FilePath);
+            log.MovingState(folder, topic.Name);
         }
 
         if (!IsBegun)
@@ -39,31 +49,16 @@ internal sealed class StateMove(string folder, ILogger log)
         }
     }
 
-    /// <summary>The topic's state is the newer one, if there is any. The caller must hold the state's lock.</summary>
-    public void Import(TopicStore store, Topic topic)
-    {
-        if (!store.HasLoaded)
-        {
-            store.Import(Read());
-        }
-        else if (File.Exists(FilePath))
-        {
-            log.StateFileIgnored(FilePath, topic.Name);
-        }
-    }
+    /// <summary>The caller must hold the state's lock.</summary>
+    public void Import(TopicStore store, NameMap names) => store.Import(_values, names);
 
     /// <summary>Call it after the first commit.</summary>
     public void Finish()
     {
+        _values = [];
         if (File.Exists(FilePath))
         {
             File.Move(FilePath, FilePath + ".old", overwrite: true);
         }
-    }
-
-    private Dictionary<string, ReadOnlyMemory<byte>> Read()
-    {
-        using StateLog file = new(folder);
-        return file.ReadAndRepair(log);
     }
 }

@@ -42,16 +42,27 @@ internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore
             Count(key, BytesOf(key, value));
         }
 
-        OnLoaded(values.Where(pair => pair.Key.StartsWith(JsonPrefix, StringComparison.Ordinal))
-            .Select(pair => KeyValuePair.Create(pair.Key[JsonPrefix.Length..], (ReadOnlyMemory<byte>)pair.Value)));
+        OnLoaded(JsonValues());
     }
 
-    /// <summary>Takes the values of a <see cref="FileStore"/> as if the start had found them here.</summary>
-    public void Import(Dictionary<string, ReadOnlyMemory<byte>> values)
+    /// <summary>Adds the values of a <see cref="FileStore"/> as if the start had found them here.</summary>
+    public void Import(Dictionary<string, ReadOnlyMemory<byte>> file, NameMap names)
     {
-        foreach ((string name, ReadOnlyMemory<byte> json) in values)
+        HasReadFile = file.Count > 0;
+        if (!HasReadFile)
         {
-            Put(JsonPrefix + name, json.ToArray());
+            return;
+        }
+
+        Dictionary<string, ReadOnlyMemory<byte>> values = JsonValues();
+        foreach ((string name, byte[]? json) in StateMerge.ChangesOf(values, file, names))
+        {
+            Put(JsonPrefix + name, json);
+            values.Remove(name);
+            if (json is not null)
+            {
+                values[name] = json;
+            }
         }
 
         OnLoaded(values);
@@ -109,6 +120,10 @@ internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore
     }
 
     private static int BytesOf(string key, byte[]? value) => value is null ? 0 : key.Length + value.Length + 4;
+
+    private Dictionary<string, ReadOnlyMemory<byte>> JsonValues() => Values
+        .Where(pair => pair.Key.StartsWith(JsonPrefix, StringComparison.Ordinal))
+        .ToDictionary(pair => pair.Key[JsonPrefix.Length..], pair => (ReadOnlyMemory<byte>)pair.Value, StringComparer.Ordinal);
 
     private void Count(string key, int bytes)
     {
