@@ -14,7 +14,7 @@ public sealed class AmqpComparisonTests(Brokers brokers, ITestOutputHelper outpu
 
     [RabbitFact]
     public Task Clients_receive_the_same_as_from_RabbitMQ() =>
-        CompareAsync(Brokers.GatewayAsync(), TestRun.Size("1..10,634", "1..2000"));
+        CompareAsync(Brokers.GatewayAsync(), TestRun.Size("1..10,634,846", "1..2000"));
 
     /// <summary>A difference here is a race in the scripts, and no fault of the gateway.</summary>
     [RabbitFact]

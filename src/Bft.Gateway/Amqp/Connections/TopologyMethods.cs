@@ -108,9 +108,14 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         if (method is Method.QueueBind or Method.ExchangeBind)
         {
             source = RequireExchange(from);
-            destination = isForQueue ? channel.RequireQueue(to) : RequireExchange(to);
+            destination ??= isForQueue ? channel.RequireQueue(to) : RequireExchange(to);
             Binding binding = new(client.Host.Saved.NextNumber(), source, destination, key, table);
             binding.Validate();
+            if (isForQueue)
+            {
+                channel.RequireQueue(to); // RabbitMQ checks the lock of an exclusive queue after the arguments.
+            }
+
             if (binding.Source.Find(binding) is null)
             {
                 Topology.Add(binding);
