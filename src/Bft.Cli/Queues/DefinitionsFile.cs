@@ -39,6 +39,11 @@ internal sealed class DefinitionsFile
     /// <exception cref="JsonException">The file is no such export.</exception>
     public static List<Definition> Parse(byte[] file)
     {
+        if (file.AsSpan().StartsWith(Encoding.Unicode.Preamble))
+        {
+            file = Encoding.Convert(Encoding.Unicode, Encoding.UTF8, file); // PowerShell redirects output in this form.
+        }
+
         int start = file.AsSpan().StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0;
         using JsonDocument document = JsonDocument.Parse(file.AsMemory(start));
         JsonElement root = document.RootElement;

@@ -51,8 +51,8 @@ internal sealed class UserFile
             {
                 IsImpersonator = fields["impersonator"] is { } flag && yaml.Text(flag) switch
                 {
-                    "true" => true,
-                    "false" => false,
+                    "true" or "True" or "TRUE" => true,
+                    "false" or "False" or "FALSE" => false,
                     _ => throw yaml.Fault(flag, "impersonator must be true or false."),
                 },
             };

@@ -66,5 +66,12 @@ internal readonly record struct FieldValue(char Type, ReadOnlyMemory<byte> Bytes
         : (Type == other.Type || (Type is 'S' or 'x' && other.Type is 'S' or 'x')) && Bytes.Span.SequenceEqual(other.Bytes.Span);
 
     public override string ToString() =>
-        Text ?? Integer?.ToString() ?? (Flag is { } flag ? flag ? "true" : "false" : $"({Type})");
+        Text ?? Integer?.ToString() ?? (Flag, Type) switch
+        {
+            (true, _) => "true",
+            (false, _) => "false",
+            (_, 'V') => "null",
+            (_, 'f' or 'd' or 'D') => "(a number with a decimal point)",
+            _ => $"({Type})",
+        };
 }
