@@ -15,6 +15,7 @@ namespace Bft.Gateway;
 internal static class GatewayHost
 {
     private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MoveRetryMax = TimeSpan.FromSeconds(10);
 
     /// <summary>Runs until the token is cancelled.</summary>
     /// <exception cref="GatewayReplacedException">A newer process has taken over.</exception>
@@ -35,8 +36,8 @@ internal static class GatewayHost
         FileDisk.At(folder);
         using DirectoryLock directory = DirectoryLock.TryTake(folder)
             ?? throw new GatewayException($"another gateway is using {folder}. Each gateway needs its own key, and a standby its own --data.");
-        StateMove move = new(folder, monitoring.Log);
-        bool isAllInTopic = options.IsStandby || move.IsBegun;
+        StateMove move = new(folder, options.ReplacesState, monitoring.Log);
+        bool isAllInTopic = options.IsStandby || move.IsMarked;
         if (options.Amqp is not null || isAllInTopic)
         {
             RequireFreeAddresses(options);
@@ -62,9 +63,7 @@ internal static class GatewayHost
     {
         GatewayOptions options = process.Options;
         Monitoring monitoring = process.Monitoring;
-
-        // Only the first run claims at once, or two processes with state files would displace each other for ever.
-        GatewayRun run = new(process, move) { ClaimsAtOnce = !options.IsStandby || move!.IsDue };
+        GatewayRun run = new(process, move);
         monitoring.Meter.CreateObservableGauge(
             "bft_gateway_active", () => run.IsActive ? 1 : 0, description: "1 while this process serves, and 0 while it is a standby.");
         using TelemetryExport? telemetry = TelemetryExport.Start(
@@ -85,6 +84,11 @@ internal static class GatewayHost
             {
                 monitoring.OnRunEnded();
                 run = new GatewayRun(process, move);
+                if (move!.IsDue)
+                {
+                    // Two processes that both have a state to move must not displace each other for ever.
+                    await options.Time.PauseAsync(MoveRetryMax * Random.Shared.NextDouble(), cancellationToken);
+                }
             }
         }
     }

@@ -16,9 +16,6 @@ internal sealed class GatewayRun(GatewayProcess process, StateMove? move)
     private readonly StateLock _stateLock = new();
     private volatile Hub? _hub;
 
-    /// <inheritdoc cref="RunRole.ClaimsAtOnce"/>
-    public bool ClaimsAtOnce { get; init; }
-
     public bool IsActive => _hub is { Stopping.IsCancellationRequested: false };
 
     public Probe Probe() => _hub?.Readiness.Probe() ?? new(true, false, process.Options.IsStandby ? "standby" : "restoring its state");
@@ -27,7 +24,8 @@ internal sealed class GatewayRun(GatewayProcess process, StateMove? move)
     /// <exception cref="RunEndedException">The run is superseded or cut off.</exception>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        StateTopic? topic = move is not null || process.Options.Amqp is not null ? new(process, _stateLock, ClaimsAtOnce) : null;
+        bool claimsAtOnce = !process.Options.IsStandby || move!.IsDue;
+        StateTopic? topic = move is not null || process.Options.Amqp is not null ? new(process, _stateLock, claimsAtOnce) : null;
         using CancellationTokenSource over = new();
         Task running = topic?.RunAsync(over.Token) ?? Task.CompletedTask;
         try
@@ -41,7 +39,7 @@ internal sealed class GatewayRun(GatewayProcess process, StateMove? move)
             {
                 using (_stateLock.Enter())
                 {
-                    move.Import(topic!.Store, new NameMap(process.Options.Topics, process.Options.Root));
+                    move.Import(topic!.Store, topic.Topic);
                 }
 
                 await RunWithAsync(topic.Store, topic, running, cancellationToken);
@@ -167,8 +165,14 @@ internal sealed class GatewayRun(GatewayProcess process, StateMove? move)
         try
         {
             await _stateLock.Locked(hub.State.SaveAsync);
-            hub.OldFiles.Delete();
-            move?.Finish();
+            if (move is null)
+            {
+                hub.OldFiles.Delete();
+            }
+            else
+            {
+                move.Finish(hub.OldFiles);
+            }
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

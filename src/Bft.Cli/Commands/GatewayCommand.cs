@@ -77,12 +77,17 @@ internal static class GatewayCommand
         Description = "Wait while another process with this key is active, and take over when it fails. Start both with this option.",
     };
 
+    private static readonly Option<bool> ReplaceState = new("--replace-state")
+    {
+        Description = "Use this gateway's state file, and drop the sessions, cursors and retained messages that another standby has saved.",
+    };
+
     public static Command Create() => new Subcommand("gateway", "Let AMQP, MQTT and HTTP clients publish and read with this identity.", RunAsync)
     {
         Takes =
         [
             Options.Cluster, Options.Identity, Mqtt, Http, Amqp, Topics, Root, Public, VirtualHostOption.Option, Users,
-            Certificate, Key, NoTls, Origins, Limit, NoPublisher, NoPublisherHeader, Standby,
+            Certificate, Key, NoTls, Origins, Limit, NoPublisher, NoPublisherHeader, Standby, ReplaceState,
             NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, .. HostOptions.OfClient,
             new Subcommand("password", "Read a password from standard input, and print its hash for the users file.", HashAsync)
             {
@@ -145,6 +150,7 @@ internal static class GatewayCommand
             Amqp = AddressOf(session, Amqp) ?? (hosts.Length > 0 ? new IPEndPoint(IPAddress.Loopback, 5672) : null),
             VirtualHosts = hosts,
             IsStandby = session.Get(Standby),
+            ReplacesState = session.Get(ReplaceState),
             Topics = [.. topics, .. hosts.Select(host => host.Topic).Except(topics).Where(topic => topic != root)],
             Root = root,
             KeyWatch = connection.KeyWatch,

@@ -29,7 +29,7 @@ internal sealed class Hub : IDisposable
         State = state;
         OwnTopic = ownTopic;
         Limits = state is TopicStore inTopic ? Options.Limits.Within(inTopic.BytesMax) : Options.Limits;
-        OldFiles = new Version1Files(process.Folder, Monitoring.Log) { AreOutdated = state.HasReadFile };
+        OldFiles = new Version1Files(process.Folder, Monitoring.Log) { AreOutdated = state.HasLoaded };
         Directory = new DirectoryWatch(this);
         Names = new NameMap(Options.Topics, Options.Root);
         CallsForTopics = Math.Max(1, (Client.Cluster.Edge.PerKeyMax ?? CallsByDefault) / 4);

@@ -8,7 +8,8 @@ namespace Bft.Gateway;
 /// <summary>The retained messages of all topics, each saved on its own. Callers must hold the state's lock.</summary>
 internal sealed class RetainedStore(Hub hub) : ISaved
 {
-    private const string Kind = "retained";
+    public const string Kind = "retained";
+
     private const string LinksKind = "links";
     private const int SweepIntervalMs = 1000;
 

@@ -10,7 +10,7 @@ namespace Bft.Gateway;
 /// <summary>The feeds of all topics that a gateway serves. Callers must hold the state's lock, except to wait.</summary>
 internal sealed class TopicSet : IDisposable
 {
-    public const string ServedKind = "served";
+    private const string ServedKind = "served";
 
     private readonly Hub _hub;
     private readonly Dictionary<Topic, TopicFeed> _feeds = []; // bound: twice the limit on topics
@@ -85,11 +85,10 @@ internal sealed class TopicSet : IDisposable
             file =>
             {
                 Cursor head = Cursors.Parse(file.Deserialize(StateJson.Default.Version1)!.Cursor);
-                TopicFeed? newer = Find(head.Topic);
-                if (newer is null || !_hub.OldFiles.AreOutdated)
+                if (!_feeds.ContainsKey(head.Topic))
                 {
                     _hub.Retained.Migrate(head.Topic, file);
-                    _hub.State.SaveLater(newer ?? Restore(head) ?? throw new FormatException("The cursor belongs to another topic."));
+                    _hub.State.SaveLater(Restore(head) ?? throw new FormatException("The cursor belongs to another topic."));
                 }
             },
             isWanted: file => file["topic"]?.GetValue<string>() is not { } name || IsLoaded(new Topic(name)));

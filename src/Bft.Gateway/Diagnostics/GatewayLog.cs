@@ -203,6 +203,11 @@ internal static partial class GatewayLog
         "This gateway takes over at once, to move the sessions, cursors and retained messages in {Folder} to the topic {Topic}.")]
     public static partial void MovingState(this ILogger log, string folder, string topic);
 
+    [LoggerMessage(761, LogLevel.Warning,
+        "The sessions, cursors and retained messages in {Folder} are not used, because another standby has saved others in the topic "
+        + "{Topic}. To use them instead, restart with --replace-state. Otherwise, delete the folder's state files.")]
+    public static partial void StateFileUnused(this ILogger log, string folder, string topic);
+
     [LoggerMessage(759, LogLevel.Warning,
         "The topic {Topic} holds sessions, cursors and retained messages, which only a gateway with --standby serves.")]
     public static partial void TopicStateIgnored(this ILogger log, string topic);

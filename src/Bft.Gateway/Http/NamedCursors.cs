@@ -5,7 +5,7 @@ namespace Bft.Gateway;
 /// <summary>The durable cursors of event streams. Each user has its own names. Callers must hold the state's lock.</summary>
 internal sealed class NamedCursors
 {
-    private const string Kind = "cursor";
+    public const string Kind = "cursor";
 
     private readonly Dictionary<(string User, string Name), Cursor> _cursors = []; // bound: the limit on cursors
     private readonly Hub _hub;

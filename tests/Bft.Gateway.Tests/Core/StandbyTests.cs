@@ -60,64 +60,45 @@ public sealed class StandbyTests(GatewayCluster cluster)
     [InlineData(false)]
     [InlineData(true)]
     [Trait("Category", "CI")]
-    public async Task G4_a_state_file_adds_to_what_a_standby_has_that_came_first(bool hasSessions)
+    public async Task G4_a_state_file_replaces_what_an_earlier_standby_has_unless_clients_rely_on_that(bool hasClients)
     {
         bool isStandby = false;
-        await using LocalGateway old = await cluster.StartAsync(options => options with { IsStandby = isStandby });
-        await SubscribeAsync(old, "sleeper", "both");
-        await old.PublishAsOtherAsync(TestMessages.Of("own", "queued"));
-        using (RawMqtt writer = await old.ConnectAsync("writer"))
+        bool replaces = false;
+        await using LocalGateway old = await cluster.StartAsync(options => options with { IsStandby = isStandby, ReplacesState = replaces });
+        using (RawMqtt reader = await old.ConnectAsync("sleeper", isDurable: true))
         {
-            await writer.PublishAsync(old.Packet("value", "kept", isRetained: true));
+            await reader.SubscribeAsync($"{old.Name}/own");
         }
 
         await old.StopAsync();
         await old.PublishAsOtherAsync(TestMessages.Of("own", "between"));
         await using LocalGateway early = old.Twin(isStandby: true);
         await early.StartAsync();
-        string[] newSessions = hasSessions ? ["both", "newcomer"] : [];
-        await SubscribeAsync(early, newSessions);
-        using (RawMqtt writer = await early.ConnectAsync("writer"))
+        using (RawMqtt newcomer = await early.ConnectAsync("newcomer", isDurable: hasClients))
         {
-            await writer.PublishAsync(early.Packet("own", "later"));
+            await newcomer.SubscribeAsync($"{old.Name}/other");
+            await newcomer.PublishAsync(early.Packet("own", "later"));
         }
 
         isStandby = true;
         await old.StartAsync();
         await early.LogsAsync("no longer the active gateway");
-        await old.PublishAsOtherAsync(TestMessages.Of("own", "end"));
-
-        Assert.Equal(["between", "later", "queued"], await ReadAllAsync("sleeper"));
-        foreach (string id in newSessions)
+        Assert.Equal(hasClients, await HasSessionAsync("newcomer"));
+        Assert.Equal(hasClients, old.Log.Contains("restart with --replace-state", StringComparison.Ordinal));
+        if (hasClients)
         {
-            Assert.Equal(["later"], await ReadAllAsync(id));
+            replaces = true;
+            await old.RestartAsync();
+            Assert.False(await HasSessionAsync("newcomer"));
         }
 
-        using RawMqtt late = await old.ConnectAsync("late");
-        await late.SubscribeAsync($"{old.Name}/value");
-        Assert.Equal("kept", await late.ReadTextAsync());
+        using RawMqtt back = await old.ConnectAsync("sleeper", isDurable: true);
+        Assert.Equal(["between", "later"], new[] { await back.ReadTextAsync(), await back.ReadTextAsync() }.Order(StringComparer.Ordinal));
 
-        static async Task SubscribeAsync(LocalGateway gateway, params string[] ids)
+        async Task<bool> HasSessionAsync(string id)
         {
-            foreach (string id in ids)
-            {
-                using RawMqtt reader = await gateway.ConnectAsync(id, isDurable: true);
-                await reader.SubscribeAsync($"{gateway.Name}/own");
-            }
-        }
-
-        async Task<IEnumerable<string>> ReadAllAsync(string id)
-        {
-            using RawMqtt reader = await old.ConnectAsync(id, isDurable: true);
-            List<string> texts = [];
-            while (texts.Count < (id == "sleeper" ? 4 : 2))
-            {
-                texts.Add(await reader.ReadTextAsync());
-            }
-
-            await reader.PingAsync();
-            Assert.True(texts.Remove("end"));
-            return texts.Order(StringComparer.Ordinal);
+            using RawMqtt client = await old.ConnectAsync(id, isDurable: true);
+            return client.Answer.IsSessionPresent;
         }
     }
 

@@ -23,9 +23,7 @@ internal sealed class FileStore : StateStore, IDisposable
         _file = new StateLog(folder);
         _stateLock = stateLock;
         _log = log;
-        Dictionary<string, ReadOnlyMemory<byte>> values = _file.ReadAndRepair(log);
-        HasReadFile = values.Count > 0;
-        OnLoaded(values);
+        OnLoaded(_file.ReadAndRepair(log));
     }
 
     public override string? Failure => _failure;

@@ -45,8 +45,8 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
     /// <summary>Whether further sessions, filters, wills and cursors fit.</summary>
     public virtual bool HasRoom => true;
 
-    /// <summary>Whether the start has found values in the state file, which replaces the files of the first version.</summary>
-    public bool HasReadFile { get; protected set; }
+    /// <summary>Whether the start has found any value for <see cref="Load"/>.</summary>
+    public bool HasLoaded => _loaded?.Count > 0;
 
     /// <summary>
     /// Passes each saved value of a kind with its key to a function. One that is refused with an exception is deleted.

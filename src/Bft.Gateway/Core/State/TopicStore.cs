@@ -30,6 +30,10 @@ internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore
     /// <summary>The part of <see cref="Bytes"/> that belongs to MQTT and HTTP clients.</summary>
     public long JsonBytes => BytesUnder("").Value;
 
+    /// <summary>The names of the values that belong to them.</summary>
+    public IEnumerable<string> JsonNames =>
+        Values.Keys.Where(key => key.StartsWith(JsonPrefix, StringComparison.Ordinal)).Select(key => key[JsonPrefix.Length..]);
+
     /// <summary>MQTT and HTTP clients leave half of the room to the queues.</summary>
     public override bool HasRoom => JsonBytes + _unsavedJsonBytes < BytesMax / 2 && Bytes < BytesMax;
 
@@ -42,27 +46,21 @@ internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore
             Count(key, BytesOf(key, value));
         }
 
-        OnLoaded(JsonValues());
+        OnLoaded(values.Where(pair => pair.Key.StartsWith(JsonPrefix, StringComparison.Ordinal))
+            .Select(pair => KeyValuePair.Create(pair.Key[JsonPrefix.Length..], (ReadOnlyMemory<byte>)pair.Value)));
     }
 
-    /// <summary>Adds the values of a <see cref="FileStore"/> as if the start had found them here.</summary>
-    public void Import(Dictionary<string, ReadOnlyMemory<byte>> file, NameMap names)
+    /// <summary>Takes the values of a <see cref="FileStore"/> as if the start had found them here, and no other JSON values.</summary>
+    public void Replace(Dictionary<string, ReadOnlyMemory<byte>> values)
     {
-        HasReadFile = file.Count > 0;
-        if (!HasReadFile)
+        foreach (string name in JsonNames)
         {
-            return;
+            Put(JsonPrefix + name, null);
         }
 
-        Dictionary<string, ReadOnlyMemory<byte>> values = JsonValues();
-        foreach ((string name, byte[]? json) in StateMerge.ChangesOf(values, file, names))
+        foreach ((string name, ReadOnlyMemory<byte> json) in values)
         {
-            Put(JsonPrefix + name, json);
-            values.Remove(name);
-            if (json is not null)
-            {
-                values[name] = json;
-            }
+            Put(JsonPrefix + name, json.ToArray());
         }
 
         OnLoaded(values);
@@ -120,10 +118,6 @@ internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore
     }
 
     private static int BytesOf(string key, byte[]? value) => value is null ? 0 : key.Length + value.Length + 4;
-
-    private Dictionary<string, ReadOnlyMemory<byte>> JsonValues() => Values
-        .Where(pair => pair.Key.StartsWith(JsonPrefix, StringComparison.Ordinal))
-        .ToDictionary(pair => pair.Key[JsonPrefix.Length..], pair => (ReadOnlyMemory<byte>)pair.Value, StringComparer.Ordinal);
 
     private void Count(string key, int bytes)
     {

@@ -133,11 +133,6 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
             SharedGroup.Kind, saved => groups[saved.Filter.GroupKey] = [.. saved.Cursors.Select(Cursors.Parse)]);
         _hub.OldFiles.Load<Version1Session>(MqttSession.Kind, saved =>
         {
-            if (_sessions.ContainsKey(saved.ClientId))
-            {
-                return; // Another standby has begun a new session for this client.
-            }
-
             Cursor[] positions = [.. saved.Cursors.Select(Cursors.Parse)];
             if (saved.Filters.Any(filter => filter.IsShared && !groups.ContainsKey(filter.GroupKey)))
             {
@@ -157,10 +152,7 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
         });
         foreach (SharedGroup group in subscriptions.Groups)
         {
-            if (!_queues.ContainsKey(group.Queue.Key))
-            {
-                Array.ForEach(groups.GetValueOrDefault(group.Key, []), position => FallBehind(group.Queue, position));
-            }
+            Array.ForEach(groups.GetValueOrDefault(group.Key, []), position => FallBehind(group.Queue, position));
         }
     }
 
