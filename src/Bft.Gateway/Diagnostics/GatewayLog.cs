@@ -208,6 +208,10 @@ internal static partial class GatewayLog
         + "{Topic}. To use them instead, restart with --replace-state. Otherwise, delete the folder's state files.")]
     public static partial void StateFileUnused(this ILogger log, string folder, string topic);
 
+    [LoggerMessage(762, LogLevel.Warning,
+        "The sessions, cursors and retained messages that another standby has saved in {Topic} are dropped, as --replace-state asks.")]
+    public static partial void StateReplaced(this ILogger log, string topic);
+
     [LoggerMessage(759, LogLevel.Warning,
         "The topic {Topic} holds sessions, cursors and retained messages, which only a gateway with --standby serves.")]
     public static partial void TopicStateIgnored(this ILogger log, string topic);

@@ -71,6 +71,7 @@ public sealed class StandbyTests(GatewayCluster cluster)
         }
 
         await old.StopAsync();
+        string file = Path.Combine(old.StateFolder, StateLog.Name);
         await old.PublishAsOtherAsync(TestMessages.Of("own", "between"));
         await using LocalGateway early = old.Twin(isStandby: true);
         await early.StartAsync();
@@ -94,6 +95,14 @@ public sealed class StandbyTests(GatewayCluster cluster)
 
         using RawMqtt back = await old.ConnectAsync("sleeper", isDurable: true);
         Assert.Equal(["between", "later"], new[] { await back.ReadTextAsync(), await back.ReadTextAsync() }.Order(StringComparer.Ordinal));
+
+        // A crash before the file's renaming must not let the option move it again.
+        await HasSessionAsync("latest");
+        await old.StopAsync();
+        File.Move($"{file}.old", file);
+        File.Delete(Path.Combine(old.StateFolder, "state-in-topic"));
+        await old.StartAsync();
+        Assert.True(await HasSessionAsync("latest"));
 
         async Task<bool> HasSessionAsync(string id)
         {

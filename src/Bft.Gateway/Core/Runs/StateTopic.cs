@@ -219,7 +219,7 @@ internal sealed class StateTopic
         else if (phase == RunPhase.Claiming)
         {
             start(LoadAsync);
-            if (_process.Options.IsStandby)
+            if (!Role.ClaimsAtOnce)
             {
                 _process.Monitoring.Log.TakingOver();
             }

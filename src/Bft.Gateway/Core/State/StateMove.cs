@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using System.Text;
 using Bft.Protocol.Model;
 using Bft.Storage;
 using Microsoft.Extensions.Logging;
@@ -7,7 +9,8 @@ namespace Bft.Gateway;
 /// <summary>Moves the state of MQTT and HTTP clients from a data directory to the gateway's own topic, for good.</summary>
 /// <remarks>
 /// Another standby may have served first. Two states are never mixed, because each fits only its own positions in the topics. The
-/// file replaces a state that no client relies on. Otherwise the file stays where it is, and the operator decides.
+/// file replaces a state that no client relies on. Otherwise the folder stays as it is, and the operator decides. The topic
+/// notes the hash of what was moved, so that neither a copy of the folder nor a crash during the move brings it back later.
 /// </remarks>
 /// <param name="folder">The gateway's folder in the data directory.</param>
 /// <param name="mayReplace">Whether the operator has decided for the file.</param>
@@ -15,16 +18,18 @@ namespace Bft.Gateway;
 internal sealed class StateMove(string folder, bool mayReplace, ILogger log)
 {
     private const string MarkName = "state-in-topic";
+    private const string MovedKind = "moved";
 
     private static readonly string[] KindsOfClients = [MqttSession.Kind, NamedCursors.Kind, RetainedStore.Kind];
 
     private Dictionary<string, ReadOnlyMemory<byte>> _values = []; // bound: half of the topic's room
-    private bool _isImported;
+    private string _hash = "";
+    private bool _isRefused;
 
     /// <summary>Whether clients rely on the folder's state, which no other gateway can serve until this one has taken over.</summary>
     public bool IsDue { get; private set; }
 
-    /// <summary>Whether a standby has used the folder. A start without the option must then not begin with an empty state.</summary>
+    /// <summary>Whether the folder's state is in the topic. A start without the option must then not begin with an empty state.</summary>
     public bool IsMarked => File.Exists(Path.Combine(folder, MarkName));
 
     private string FilePath => Path.Combine(folder, StateLog.Name);
@@ -46,52 +51,84 @@ internal sealed class StateMove(string folder, bool mayReplace, ILogger log)
                 + FormattableString.Invariant($"Give that topic a retention of at least {(8 * bytes / 1_000_000) + 1}MB."));
         }
 
-        bool hasClients = HasClients(_values.Keys) || Version1Files.AreIn(folder, includesTopics: !IsMarked);
-        IsDue = hasClients && (mayReplace || !IsMarked);
+        IsDue = !IsMarked && (HasClients(_values.Keys) || Version1Files.In(folder).Length > 0);
         if (IsDue)
         {
+            _hash = HashOfState();
             log.MovingState(folder, topic.Name);
-            return;
         }
-
-        Mark();
-        if (hasClients)
+        else
         {
-            log.StateFileUnused(folder, topic.Name);
+            Mark();
         }
     }
 
     /// <summary>The caller must hold the state's lock.</summary>
     public void Import(TopicStore store, Topic topic)
     {
-        _isImported = !store.HasLoaded || (IsDue && (mayReplace || !HasClients(store.JsonNames)));
-        if (_isImported)
+        bool isNews = IsDue && !store.JsonNames.Contains($"{MovedKind}/{_hash}");
+        if (store.HasLoaded && !isNews)
         {
-            store.Replace(_values);
+            return;
         }
-        else if (IsDue)
+
+        if (HasClients(store.JsonNames))
         {
-            log.StateFileUnused(folder, topic.Name);
+            if (!mayReplace)
+            {
+                log.StateFileUnused(folder, topic.Name);
+                _isRefused = true;
+                _values = [];
+                IsDue = false;
+                return;
+            }
+
+            log.StateReplaced(topic.Name);
+        }
+
+        store.Replace(_values);
+        if (IsDue)
+        {
+            store.Put(MovedKind, _hash, true);
         }
     }
 
     /// <summary>Call it after the first commit.</summary>
     public void Finish(Version1Files oldFiles)
     {
+        if (_isRefused)
+        {
+            return;
+        }
+
         IsDue = false;
         _values = [];
         Mark();
-        if (_isImported)
+        oldFiles.Delete();
+        if (File.Exists(FilePath))
         {
-            oldFiles.Delete();
-            if (File.Exists(FilePath))
-            {
-                File.Move(FilePath, FilePath + ".old", overwrite: true);
-            }
+            File.Move(FilePath, FilePath + ".old", overwrite: true);
         }
     }
 
     private static bool HasClients(IEnumerable<string> names) => names.Any(name => KindsOfClients.Contains(name.Split('/', 2)[0]));
+
+    private string HashOfState()
+    {
+        using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        foreach ((string name, ReadOnlyMemory<byte> json) in _values.OrderBy(pair => pair.Key, StringComparer.Ordinal))
+        {
+            hash.AppendData(Encoding.UTF8.GetBytes(name));
+            hash.AppendData(json.Span);
+        }
+
+        foreach (string path in Version1Files.In(folder).Order(StringComparer.Ordinal))
+        {
+            hash.AppendData(File.ReadAllBytes(path));
+        }
+
+        return Convert.ToHexStringLower(hash.GetCurrentHash());
+    }
 
     private void Mark()
     {

@@ -13,9 +13,7 @@ internal sealed class Version1Files(string folder, ILogger log)
     /// <summary>Whether the log has taken their place, so that they are only left over from a crash during the upgrade.</summary>
     public bool AreOutdated { get; set; }
 
-    /// <summary>Tells whether a folder has such files. That of a topic which is not served outlasts an upgrade.</summary>
-    public static bool AreIn(string folder, bool includesTopics) => Directory.EnumerateFiles(folder, $"*{Extension}")
-        .Any(path => includesTopics || !Path.GetFileName(path).StartsWith($"{TopicFeed.Kind}-", StringComparison.Ordinal));
+    public static string[] In(string folder) => Directory.GetFiles(folder, $"*{Extension}");
 
     /// <summary>Passes each saved thing of a kind to a function, which must put it into the store.</summary>
     /// <param name="kind">The beginning of the files' names.</param>
