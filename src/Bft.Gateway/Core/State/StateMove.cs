@@ -66,7 +66,7 @@ internal sealed class StateMove(string folder, bool mayReplace, ILogger log)
     /// <summary>The caller must hold the state's lock.</summary>
     public void Import(TopicStore store, Topic topic)
     {
-        bool isNews = IsDue && !store.JsonNames.Contains($"{MovedKind}/{_hash}");
+        bool isNews = IsDue && !store.JsonNames.Contains($"{MovedKind}/{_hash}", StringComparer.Ordinal);
         if (store.HasLoaded && !isNews)
         {
             return;
