@@ -35,6 +35,9 @@ public sealed class PublishRefusedException(RefusalReason reason, Topic topic, s
     /// <summary>Whether the key has reached a limit that applies only in the topics of this topic's owner.</summary>
     internal bool IsGuestLimit { get; private init; }
 
+    /// <inheritdoc cref="SubscriptionRefusedException.IsOutOfCalls"/>
+    internal bool IsOutOfCalls { get; init; }
+
     internal static PublishRefusedException Of(BatchRefused refused, Topic topic) => refused.Limit.Describe() is { } limit
         ? new(RefusalReason.OverLimit, topic, limit) { IsGuestLimit = refused.Limit.IsForGuests() }
         : Of(refused.Reason, topic);

@@ -26,6 +26,9 @@ public sealed class SubscriptionRefusedException(Topic topic, string what) : Sub
 {
     /// <summary>The topic that was refused.</summary>
     public Topic Topic { get; } = topic;
+
+    /// <summary>The witnesses have had no room for another call of this key, which can change.</summary>
+    internal bool IsOutOfCalls { get; init; }
 }
 
 /// <summary>Two batches are certified for one slot, so more than f witnesses are faulty. Delivery has stopped.</summary>

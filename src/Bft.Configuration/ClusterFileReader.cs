@@ -130,7 +130,7 @@ internal sealed class ClusterFileReader(string file)
             ConnectionsMax = connections,
             ConnectionsPerAddressMax = (int?)fields.Count("connectionsPerAddressMax", max: most),
             StrangersMax = (int?)fields.Count("strangersMax", max: most),
-            PerKeyMax = (int?)fields.Count("perKeyMax", 2, 1024),
+            PerKeyMax = (int?)fields.Count("perKeyMax", 2, 16_384),
             UnreadBytesMax = fields.Bytes("unreadBytesMax", EdgePolicy.UnreadBytesMin),
         };
     }

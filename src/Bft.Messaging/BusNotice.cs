@@ -47,6 +47,9 @@ public enum BusNoticeKind
 
     /// <summary>A group could not tell the witnesses what it has finished, so they keep more. It tries again.</summary>
     NotReleased,
+
+    /// <summary>The witnesses have no room for more calls of a worker's key. The worker waits, and tries again.</summary>
+    NoRoom,
 }
 
 /// <summary>Tells of something that the bus has skipped, or that holds a consumer up.</summary>

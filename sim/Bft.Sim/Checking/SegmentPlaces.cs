@@ -25,7 +25,7 @@ internal sealed class SegmentPlaces(SimulatedCluster cluster) : Checker
         // The process may die now, so only what the files say counts.
         TierManifest? recorded = party.Disk.IsDurable ? TierManifest.Load(party.Disk) : DurableManifest(party.Disk);
         List<long> local = party.Disk.Segments();
-        foreach (long segment in new Compaction(party.Store, null!).Live().Keys.Except(local).Where(segment => segment < local[^1]))
+        foreach (long segment in NeededSegments(party.Store).Except(local).Where(segment => segment < local[^1]))
         {
             string? key = recorded?.Segments.ContainsKey(segment) == true ? recorded.KeyOf(segment) : null;
             if (key is null || !(party.Bucket.IsIntact(key) || party.Bucket.Rotten.Contains(key)))
@@ -55,6 +55,27 @@ internal sealed class SegmentPlaces(SimulatedCluster cluster) : Checker
                 Fail($"{witness.Name} leaves the unused object {left} in its store (S4).", witness.Id);
             }
         }
+    }
+
+    private static SortedSet<long> NeededSegments(BatchStore store)
+    {
+        SortedSet<long> needed = [];
+        foreach (StreamLog log in store.Streams)
+        {
+            for (long row = 0; row < log.Index.Slots.Count; row++)
+            {
+                needed.Add(log.Index.Slots[row].Segment);
+            }
+
+            for (long row = 0; row < log.Index.Certificates.Count; row++)
+            {
+                needed.Add(log.Index.Certificates[row].Segment);
+            }
+
+            needed.UnionWith(log.Candidates().Select(candidate => (long)candidate.Slot.Segment));
+        }
+
+        return needed;
     }
 
     private static TierManifest? DurableManifest(SimulatedDisk disk)

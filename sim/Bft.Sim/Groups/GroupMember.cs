@@ -15,6 +15,7 @@ internal sealed class GroupMember
     private long _skewMs;
     private long _cutOffUntilMs;
     private long _frozenUntilMs;
+    private long _tickedAtMs;
 
     public GroupMember(GroupRun run, RecordStream stream, JobTopic topic)
     {
@@ -62,7 +63,14 @@ internal sealed class GroupMember
         }
 
         _member.SetTime(_run.NowMs - Life.StartedAtMs, GroupPlan.EpochMs + _run.NowMs + _skewMs);
-        Array.ForEach(_member.OnTick(), _handlers.OnOverrun);
+
+        // A real host gives an idle member a tick each second, and before whatever wakes it.
+        if (!_member.IsIdle || _run.NowMs - _tickedAtMs >= 1000)
+        {
+            _tickedAtMs = _run.NowMs;
+            Array.ForEach(_member.OnTick(), _handlers.OnOverrun);
+        }
+
         _run.Reports.OnStep(_member, Life.Topic);
         if (!IsCutOff)
         {

@@ -1,4 +1,5 @@
 using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
 using Bft.Storage;
 using Bft.Wire.Frames;
 
@@ -9,6 +10,8 @@ internal abstract class Party(SimulatedCluster cluster, int id, string name)
 {
     private const long Millisecond = 1_000_000;
     private const long Epoch = 1_750_000_000_000; // the clock at the start of a run, ms since 1970
+
+    private TickSchedule _ticks = new();
 
     protected SimulatedCluster Cluster { get; } = cluster;
 
@@ -73,6 +76,7 @@ internal abstract class Party(SimulatedCluster cluster, int id, string name)
         IsUp = true;
         Life++;
         PausedUntil = 0;
+        _ticks = new TickSchedule(Cluster.Plan.TickMilliseconds);
         Cluster.Simulation.Note(TraceKind.Restart, Id, Life == 1 ? "starts" : "starts again");
         int life = Life;
         Act(life, OnStart);
@@ -116,7 +120,16 @@ internal abstract class Party(SimulatedCluster cluster, int id, string name)
 
         try
         {
+            if (_ticks.IsSleeping && with is not Ticking)
+            {
+                WakeDriver();
+            }
+
             action(this, with);
+            if (IsUp && Life == life)
+            {
+                _ticks.Plan(TicksUntilDue);
+            }
         }
         catch (PowerCutException)
         {
@@ -202,7 +215,35 @@ internal abstract class Party(SimulatedCluster cluster, int id, string name)
 
     protected abstract void OnStart();
 
+    /// <summary>The host's own work. It is done at each tick, and calls <see cref="TickDriverIfDue"/>.</summary>
     protected abstract void OnTick();
+
+    /// <inheritdoc cref="TickSchedule.Plan"/>
+    protected virtual int TicksUntilDue => 1;
+
+    protected virtual void TickDriver()
+    {
+    }
+
+    /// <summary>The driver sleeps as it does in a real process, so a deadline that it fails to name is missed here too.</summary>
+    protected void TickDriverIfDue()
+    {
+        if (SteadyMs >= _ticks.DueMs)
+        {
+            WakeDriver();
+        }
+    }
+
+    /// <summary>Gives the driver the ticks that it has slept through. An input that no happening brings needs that first.</summary>
+    protected void WakeDriver()
+    {
+        for (int due = _ticks.Take(SteadyMs); due > 0; due--)
+        {
+            ReportInput();
+            TickDriver();
+            ReportHandled();
+        }
+    }
 
     protected virtual void OnCrash()
     {

@@ -101,6 +101,10 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
         _isFlushing = false;
     }
 
+    protected override int TicksUntilDue => _driver.TicksUntilDue;
+
+    protected override void TickDriver() => _driver.OnTick(ClockMs);
+
     protected override void OnTick()
     {
         if (_wasRefused && !_isFlushing && _runsAfterRefusal < 2)
@@ -113,9 +117,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
             return;
         }
 
-        ReportInput();
-        _driver.OnTick(ClockMs);
-        ReportHandled();
+        TickDriverIfDue();
         for (int witness = 0; witness < _calls.Length; witness++)
         {
             if (_known.TryMember(witness, out _) && _calls[witness] is null && Cluster.Simulation.Now >= _redialAt[witness])
@@ -306,6 +308,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
             Cluster.Checks.ForEach(check => check.OnSubmitted(Identity, added));
         }
 
+        WakeDriver();
         if (_driver.WhyMustWait(_body.BodyLength) is null)
         {
             Left--;

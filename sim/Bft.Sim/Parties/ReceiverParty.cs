@@ -73,12 +73,14 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         _handOvers.Clear();
     }
 
+    protected override int TicksUntilDue => _driver.TicksUntilDue;
+
+    protected override void TickDriver() => _driver.OnTick(SteadyMs);
+
     protected override void OnTick()
     {
         ForgetPurged();
-        ReportInput();
-        _driver.OnTick(SteadyMs);
-        ReportHandled();
+        TickDriverIfDue();
         Read();
         (int watched, long silence) = (0, 0);
         foreach (Connection call in _calls.Values.Where(call => call.Kind == ChannelKind.Tips))
@@ -284,7 +286,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         }
     }
 
-    void IReceiverOutputs.Refused(string why)
+    void IReceiverOutputs.Refused(string why, bool isOutOfCalls)
     {
         if (Cluster.Access.MayRead(Id, Topic))
         {

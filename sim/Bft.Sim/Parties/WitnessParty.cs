@@ -88,7 +88,8 @@ internal partial class WitnessParty : Party, IWitnessOutputs
     /// <summary>S2: it makes a checkpoint as soon as it may.</summary>
     public void WantCheckpoint() => _driver.IsCheckpointWanted = true;
 
-    public BatchStore NewStore() => new(pageRows: Cluster.Plan.SegmentBytes / 1024);
+    /// <summary>Its cache holds only a few pages, so that they are read from the disk as in a long journal.</summary>
+    public BatchStore NewStore() => new(pageRows: Cluster.Plan.SegmentBytes / 1024) { Pages = new PageCache(Cluster.Plan.SegmentBytes / 16) };
 
     /// <summary>Opens the journal on a disk, and restores it into an empty role and store.</summary>
     public WitnessJournal Replay(SimulatedDisk disk, WitnessContents into)
@@ -97,6 +98,9 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         {
             NewId = Cluster.JournalIdOf(this),
             SegmentBytes = Cluster.Plan.SegmentBytes,
+
+            // Half of the witnesses compact their small commits, and the others stay able to replay all from the start.
+            PaddingBytesMax = Id % 2 == 1 ? 64 * 1024 : long.MaxValue,
             Tier = WitnessTiering.Open(Cluster, this, disk),
         };
         RetentionPolicy retention = ClusterSetup.RetentionOf(Cluster.Plan, Index.Value);
@@ -173,14 +177,20 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         _sendsLeft = int.MaxValue;
     }
 
-    protected override void OnTick()
+    protected override int TicksUntilDue => _driver.TicksUntilDue;
+
+    protected override void TickDriver()
     {
         _testimony.OnClock();
+        _driver.Tick(ClockMs);
+        _listings?.OnTick();
+    }
+
+    protected override void OnTick()
+    {
         ReloadOrganisations();
         DelayDirectory();
-        ReportInput();
-        _driver.Tick(ClockMs);
-        ReportHandled();
+        TickDriverIfDue();
         _scrub?.OnTick(found => Apply(new ScrubbedInput(found)));
         Tiering?.OnTick(found => Apply(new ScrubbedInput(found)));
         _testimony.OnTick();
@@ -197,7 +207,6 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         }
 
         _readers.OnTick();
-        _listings?.OnTick();
         _fetches.OnTick();
         Liar?.OnTick(OpenCalls);
         DirectoryLiar?.OnTick(OpenCalls);

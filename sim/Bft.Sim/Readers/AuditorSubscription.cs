@@ -155,7 +155,7 @@ internal sealed class AuditorSubscription : IAuditorCalls, IReceiverOutputs
 
     void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => _cluster.Checks.ForEach(check => check.OnForked(_auditor.Id, fork));
 
-    void IReceiverOutputs.Refused(string why) => throw new InvalidOperationException($"The witnesses refused a reader that they know: {why}");
+    void IReceiverOutputs.Refused(string why, bool isOutOfCalls) => throw new InvalidOperationException($"The witnesses refused a reader that they know: {why}");
 
     void IReceiverOutputs.Notify(ClientNotice notice)
     {

@@ -9,7 +9,6 @@ namespace Bft.Messaging;
 /// <remarks>Dispose it when the last job is acknowledged. That saves the progress and hands its share to the other members.</remarks>
 public sealed class Consumer : IAsyncDisposable
 {
-    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan LastRecordTimeout = TimeSpan.FromSeconds(10);
 
     private readonly MessageBus _bus;
@@ -194,9 +193,9 @@ public sealed class Consumer : IAsyncDisposable
 
     private async Task TickAsync(ConsumerWatch watch, CancellationToken cancellationToken)
     {
-        using PeriodicTimer timer = new(Tick);
-        while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
+        while (true)
         {
+            await _shared.WhenTickIsDueAsync(cancellationToken).ConfigureAwait(false);
             if (_store is GroupTopic)
             {
                 _restore.ThrowIfRestored();

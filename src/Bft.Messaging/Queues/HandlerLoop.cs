@@ -10,6 +10,10 @@ internal sealed class HandlerLoop(Consumer consumer, ConsumeOptions options, Fun
     private const int OverrunDelayFactor = 4;
 
     private long _taken;
+    private long _handled;
+
+    /// <summary>The deliveries so far.</summary>
+    public long Handled => Volatile.Read(ref _handled);
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -40,6 +44,7 @@ internal sealed class HandlerLoop(Consumer consumer, ConsumeOptions options, Fun
 
     private async Task HandleAsync(Job job, CancellationToken stop)
     {
+        Interlocked.Increment(ref _handled);
         using Activity? span = job.StartProcessing();
         using CancellationTokenRegistration stopping = stop.UnsafeRegister(static one => ((Job)one!).Cancel(), job);
         try

@@ -7,6 +7,8 @@ namespace Bft.Messaging;
 /// <summary>Work queues and bounded channels.</summary>
 public static class QueueExtensions
 {
+    private static readonly TimeSpan NoRoomPause = TimeSpan.FromSeconds(20);
+
     /// <summary>Opens a consumer, from which jobs can be fetched in batches.</summary>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
     /// <exception cref="PolicyException">cluster.yaml lacks the topic of the group or of the dead letters.</exception>
@@ -41,6 +43,7 @@ public static class QueueExtensions
     /// A handler that returns acknowledges its job, unless it has called nak or term. One that throws gives the job back.
     /// A job with an <see cref="ReceivedMessage.Error"/> becomes a dead letter without reaching a handler. A handler's
     /// token is its job's <see cref="Job.CancellationToken"/>. The job comes again only when the handler has ended.
+    /// While the witnesses have no room for more calls of this key, it reports <see cref="BusNoticeKind.NoRoom"/> and waits.
     /// </remarks>
     /// <exception cref="WorkerSetupException">A handler has thrown it.</exception>
     /// <inheritdoc cref="OpenConsumerAsync(MessageBus, string, ConsumeOptions?)"/>
@@ -50,10 +53,31 @@ public static class QueueExtensions
     {
         ArgumentNullException.ThrowIfNull(handler);
         options ??= new ConsumeOptions();
-        Consumer consumer = await OpenAsync(bus, topic, options, awaitsHandlers: true, cancellationToken).ConfigureAwait(false);
-        await using (consumer.ConfigureAwait(false))
+        while (true)
         {
-            await new HandlerLoop(consumer, options, handler).RunAsync(cancellationToken).ConfigureAwait(false);
+            Consumer consumer = await OpenAsync(bus, topic, options, awaitsHandlers: true, cancellationToken).ConfigureAwait(false);
+            HandlerLoop loop = new(consumer, options, handler);
+            try
+            {
+                await using (consumer.ConfigureAwait(false))
+                {
+                    await loop.RunAsync(cancellationToken).ConfigureAwait(false);
+                    return;
+                }
+            }
+            catch (BftException error) when (error is SubscriptionRefusedException { IsOutOfCalls: true } or PublishRefusedException { IsOutOfCalls: true })
+            {
+                bus.Report(BusNoticeKind.NoRoom, new Topic(topic), null, $"{error.Message} This worker waits, and tries again.");
+            }
+
+            if (loop.Handled >= options.StopAfter)
+            {
+                return;
+            }
+
+            // It has closed all its calls, because workers that each held a few would keep one another from starting.
+            options = options with { StopAfter = options.StopAfter - loop.Handled };
+            await Task.Delay(NoRoomPause * (0.5 + Random.Shared.NextDouble()), cancellationToken).ConfigureAwait(false);
         }
     }
 

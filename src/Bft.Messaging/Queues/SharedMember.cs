@@ -6,13 +6,18 @@ namespace Bft.Messaging;
 /// <summary>Lets a consumer's tasks share one <see cref="QueueMember"/>: its lock, its clock, and the wait for a change.</summary>
 internal sealed class SharedMember
 {
+    private const int TickMs = 20;
+    private const int IdleTickMs = 1000;
+
     private readonly QueueMember _member;
     private readonly TimeProvider _time;
     private readonly Lock _gate = new();
     private readonly Signal _changed = new();
     private readonly Signal _chores = new();
+    private readonly Signal _woken = new();
     private readonly long _begun = Stopwatch.GetTimestamp();
     private Exception? _failure;
+    private bool _isAsleep;
     private long _wallMs;
 
     public SharedMember(QueueMember member, TimeProvider time)
@@ -38,13 +43,31 @@ internal sealed class SharedMember
         return member.OnTick();
     });
 
-    /// <summary>Uses the member, and wakes nobody.</summary>
+    /// <summary>Completes when the next tick is due. That takes a second while the member is idle.</summary>
+    public async Task WhenTickIsDueAsync(CancellationToken cancellationToken)
+    {
+        Task woken;
+        lock (_gate)
+        {
+            _isAsleep = _member.IsIdle;
+            woken = _isAsleep ? _woken.Next : Task.CompletedTask;
+        }
+
+        // An exception for each timeout would cost more than the ticks that the sleep saves.
+        if (!woken.IsCompleted)
+        {
+            await Task.WhenAny(woken, Task.Delay(IdleTickMs, cancellationToken)).ConfigureAwait(false);
+        }
+
+        await Task.Delay(woken.IsCompleted ? TickMs : 0, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Uses the member, and wakes no task that waits for it.</summary>
     public T Use<T>(Func<QueueMember, T> use)
     {
         lock (_gate)
         {
-            _member.SetTime(NowMs, _wallMs);
-            return use(_member);
+            return UseLocked(use);
         }
     }
 
@@ -85,12 +108,33 @@ internal sealed class SharedMember
                 ExceptionDispatchInfo.Throw(_failure);
             }
 
-            _member.SetTime(NowMs, _wallMs);
-            return (taken = take(_member)) is not null;
+            return (taken = UseLocked(take)) is not null;
         }
     }
 
     /// <inheritdoc cref="WhenAsync"/>
     public Task UntilAsync(Predicate<QueueMember> take, bool isChore, CancellationToken cancellationToken) =>
         WhenAsync(member => take(member) ? member : null, isChore, cancellationToken);
+
+    private T UseLocked<T>(Func<QueueMember, T> use)
+    {
+        bool hasSlept = _isAsleep && WallLagMs > TickMs;
+        if (hasSlept)
+        {
+            // An idle member runs no job, so this tick finds none that has overrun.
+            _wallMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
+            _member.SetTime(NowMs, _wallMs);
+            _member.OnTick();
+        }
+
+        _member.SetTime(NowMs, _wallMs);
+        T result = use(_member);
+        if (_isAsleep && !_member.IsIdle)
+        {
+            _isAsleep = false;
+            _woken.Set();
+        }
+
+        return result;
+    }
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Bft.Storage;
 
 namespace Bft.Node;
@@ -16,6 +17,8 @@ internal sealed class JournalThread
         _core = core;
         _thread = new Thread(Run) { Name = "journal", IsBackground = true };
     }
+
+    public BusyTime Busy { get; } = new();
 
     public void Start() => _thread.Start();
 
@@ -45,6 +48,7 @@ internal sealed class JournalThread
     {
         while (Take() is { } commit)
         {
+            long begun = Stopwatch.GetTimestamp();
             Exception? failure = null;
             try
             {
@@ -57,6 +61,7 @@ internal sealed class JournalThread
             }
 #pragma warning restore CA1031
 
+            Busy.Add(begun);
             _core.Post(commit, failure);
         }
     }

@@ -12,8 +12,6 @@ namespace Bft.Node;
 /// </remarks>
 internal sealed class WitnessCore
 {
-    private const int TickMilliseconds = 20;
-
     /// <summary>Largest commit that the core performs itself when nothing waits. Unit: bytes.</summary>
     private const long OwnCommitBytesMax = 256 * 1024;
 
@@ -28,9 +26,11 @@ internal sealed class WitnessCore
     private readonly JournalThread _journalThread;
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Thread _thread;
+    private readonly TickSchedule _ticks = new();
+    private readonly long _origin = Stopwatch.GetTimestamp();
     private List<CoreInput> _inputs = [];
-    private long _nextTick;
     private long _tellAt = long.MaxValue;
+    private long _tickCount;
     private long _progress;
     private long _openSince; // when the first batch of the next commit came; 0 if none has
     private long _sealedSince;
@@ -52,6 +52,16 @@ internal sealed class WitnessCore
 
     /// <summary>Rises with each turn of the core, except while a commit is being flushed. Any thread reads it.</summary>
     public long Progress => Volatile.Read(ref _progress);
+
+    /// <summary>Is set once a second, right after the journal's clock has advanced. That clock stands while the core sleeps.</summary>
+    public Signal Seconds { get; } = new();
+
+    /// <summary>It includes the flushes that the core does itself.</summary>
+    public BusyTime Busy { get; } = new();
+
+    public BusyTime JournalBusy => _journalThread.Busy;
+
+    private long NowMs => (long)Stopwatch.GetElapsedTime(_origin).TotalMilliseconds;
 
     public void Start(Run run, bool isMemoryLost, Committee? newest = null)
     {
@@ -89,12 +99,19 @@ internal sealed class WitnessCore
     /// <returns>True when the core has stopped.</returns>
     private bool Turn()
     {
-        long now = Stopwatch.GetTimestamp();
-
-        // Rounded up: the last fraction of a millisecond before a tick would otherwise be spun away.
-        int wait = (int)Math.Clamp(Math.Ceiling(Stopwatch.GetElapsedTime(now, Math.Min(_nextTick, _tellAt)).TotalMilliseconds), 0, TickMilliseconds);
+        // Rounded up: the last fraction of a millisecond would otherwise be spun away.
+        double tellInMs = _tellAt == long.MaxValue
+            ? double.MaxValue
+            : Math.Ceiling(Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), _tellAt).TotalMilliseconds);
+        int wait = (int)Math.Max(0, Math.Min(_ticks.DueMs - NowMs, tellInMs));
         JournalCommit? performed = _mailbox.Take(ref _inputs, wait, out bool isStopping);
+        long begun = Stopwatch.GetTimestamp();
         _driver.OnAwake(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        if (_ticks.IsSleeping)
+        {
+            Tick();
+        }
+
         if (performed is not null)
         {
             _isCommitUnderWay = false;
@@ -144,6 +161,8 @@ internal sealed class WitnessCore
         _tellAt = !_driver.IsHoldingAcks ? long.MaxValue
             : _tellAt == long.MaxValue ? Stopwatch.GetTimestamp() + (Stopwatch.Frequency * _holdMilliseconds / 1000)
             : _tellAt;
+        _ticks.Plan(_driver.TicksUntilDue);
+        Busy.Add(begun);
         return false;
     }
 
@@ -185,11 +204,13 @@ internal sealed class WitnessCore
 
     private void Tick()
     {
-        long now = Stopwatch.GetTimestamp();
-        if (now >= _nextTick)
+        for (int due = _ticks.Take(NowMs); due > 0; due--)
         {
-            _nextTick = now + (Stopwatch.Frequency * TickMilliseconds / 1000);
             _driver.Tick(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+            if (++_tickCount % (1000 / TickSchedule.TickMs) == 0)
+            {
+                Seconds.Set();
+            }
         }
     }
 
@@ -199,7 +220,7 @@ internal sealed class WitnessCore
         JournalCommit? performed = null;
         while (performed != commit)
         {
-            performed = _mailbox.Take(ref _inputs, TickMilliseconds, out _);
+            performed = _mailbox.Take(ref _inputs, TickSchedule.TickMs, out _);
         }
 
         _driver.OnLastDurable(commit);

@@ -103,6 +103,12 @@ internal sealed class WitnessDriver
     /// <inheritdoc cref="HeldAcks.Oldest"/>
     public Mark? OldestHeld => _heldAcks.Oldest;
 
+    /// <inheritdoc cref="TickSchedule.Plan"/>
+    public int TicksUntilDue => _journal.IsIdle && _heldAcks.IsEmpty && _publisherTips.IsEmpty && _unconfirmed.IsEmpty
+        && _sync?.IsOpen != false && _repairs.IsIdle && Directory?.IsIdle != false && !IsCheckpointWanted
+            ? _role.TicksUntilDue
+            : 1;
+
     /// <summary>Whether it acks. Any thread reads it.</summary>
     public WitnessState State => _state;
 

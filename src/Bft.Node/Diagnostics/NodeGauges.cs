@@ -41,6 +41,11 @@ internal sealed class NodeGauges(Meter meter, StatusReport report)
         ProcessMetrics.Register(meter);
     }
 
+    public void Register(WitnessCore core) => meter.CreateObservableCounter<double>(
+        "bft_thread_busy_seconds_total",
+        () => [new(core.Busy.Seconds, [new("thread", "core")]), new(core.JournalBusy.Seconds, [new("thread", "journal")])],
+        description: "Time in which a single thread worked or waited for the disk. At a rate of 1, more cores do not help.");
+
     private void RegisterStorage(RecordCounts recorded)
     {
         Gauge("bft_streams", "Streams stored on this witness.", () => _status.StreamCount);

@@ -77,6 +77,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         }
 
         journal.Directory = () => _state.Save().Concat(_holds.Save().Concat(_consents.Save()).Select(part => part.Encode()));
+        journal.Rules = cluster;
         journal.SharedRetention = mayCut => Shares?.CutToShares(cluster(), mayCut, Promised) ?? [];
     }
 
@@ -222,6 +223,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
             _backlogs[managed?.Name ?? Nobody].Add(stream);
         }
     }
+
+    public bool IsIdle => Held.IsIdle && _purges.Count == 0 && _backlogs.Values.All(static backlog => backlog.IsEmpty && backlog.Credit >= 0);
 
     public void OnTick(long nowMs)
     {

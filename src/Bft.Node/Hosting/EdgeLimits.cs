@@ -38,6 +38,7 @@ public sealed record EdgeLimits
             StrangersMax = policy.StrangersMax ?? scaled.StrangersMax,
             ConnectionsPerIdentityMax = policy.PerKeyMax ?? scaled.ConnectionsPerIdentityMax,
             SessionsPerIdentityMax = policy.PerKeyMax ?? scaled.SessionsPerIdentityMax,
+            SessionsAssured = policy.PerKeyMax ?? scaled.SessionsAssured,
             UnreadBytesMax = policy.UnreadBytesMax ?? scaled.UnreadBytesMax,
         };
 
@@ -55,12 +56,12 @@ public sealed record EdgeLimits
     /// The maximum number of connections from one IPv4 address or one IPv6 /64 network. A client that both publishes
     /// and subscribes uses two.
     /// </summary>
-    /// <value>The default is 384.</value>
-    public int ConnectionsPerAddressMax { get; init; } = 384;
+    /// <value>The default is 480.</value>
+    public int ConnectionsPerAddressMax { get; init; } = 480;
 
     /// <summary>The maximum number of connections that one key may have.</summary>
-    /// <value>The default is 128.</value>
-    public int ConnectionsPerIdentityMax { get; init; } = 128;
+    /// <value>The default is 448, since each replica of a worker has two.</value>
+    public int ConnectionsPerIdentityMax { get; init; } = 448;
 
     /// <summary>
     /// The maximum number of connections without a session, in addition to <see cref="ConnectionsMax"/>. At the limit,
@@ -98,8 +99,8 @@ public sealed record EdgeLimits
     public int StrangerBytesMax { get; init; } = 64 * KiB;
 
     /// <summary>The maximum number of open calls on all connections together.</summary>
-    /// <value>The default is 2,048.</value>
-    public int CallsMax { get; init; } = 2048;
+    /// <value>The default is 4,096.</value>
+    public int CallsMax { get; init; } = 4096;
 
     /// <summary>The maximum number of open calls on one connection.</summary>
     /// <value>The default is 64.</value>
@@ -119,9 +120,13 @@ public sealed record EdgeLimits
 
     /// <summary>
     /// The maximum number of sessions that one key may have open. Each publisher and each subscription needs its own.
+    /// Beyond 128, a key gets another only while at most half of <see cref="CallsMax"/> are open.
     /// </summary>
-    /// <value>The default is 128.</value>
-    public int SessionsPerIdentityMax { get; init; } = 128;
+    /// <value>The default is 2,048.</value>
+    public int SessionsPerIdentityMax { get; init; } = 2048;
+
+    /// <summary>The sessions that a key gets however many others are open. A few keys must not take all calls.</summary>
+    internal int SessionsAssured { get; init; } = 128;
 
     /// <summary>
     /// The maximum rate of HTTP/2 control frames and nearly empty DATA frames on an authenticated connection. A burst
@@ -212,13 +217,16 @@ public sealed record EdgeLimits
 
     /// <summary>
     /// The number of published bytes that may be in progress, from verification until the flush, while several
-    /// publishers are active. Further batches wait in the fair queue. Each batch counts an extra 4 KiB, and at least
-    /// two are always admitted.
+    /// publishers are active. Further batches wait in the fair queue. Each batch counts an extra 4 KiB. The value is for
+    /// two cores and grows with more, and one batch for each core is always admitted.
     /// A larger value makes publisher weights less effective. A smaller one makes commits smaller, and each commit
     /// costs a signature and acknowledgements to all peers.
     /// </summary>
     /// <value>The default is 512 KiB.</value>
     public int AdmittedBytesShared { get; init; } = 512 * KiB;
+
+    /// <summary>The batches that are admitted however large they are. A witness derives it from its cores and its heap.</summary>
+    internal int AdmittedBatches { get; init; } = AdmissionBound.BatchesMin;
 
     /// <summary>The equivalent of <see cref="AdmittedBytesShared"/> while only one publisher is active.</summary>
     /// <value>The default is 8 MiB.</value>

@@ -17,6 +17,9 @@ internal static class MemoryBudget
     private const double DirectoryShare = 0.2;
     private const double IndexShareMin = 0.2;
 
+    /// <summary>More cores admit more batches only while the largest ones fit into this share.</summary>
+    private const double AdmittedShare = 0.04;
+
     /// <summary>An idle witness and its pools of small buffers.</summary>
     private const int IdleBytes = 32 * MiB;
 
@@ -56,6 +59,7 @@ internal static class MemoryBudget
             Edge = fitted.Edge with
             {
                 WaitingBytesMax = Math.Max(2 * message, (long)(heapBytes * WaitingShare)),
+                AdmittedBatches = (int)Math.Max(AdmissionBound.BatchesMin, Math.Min(Environment.ProcessorCount, heapBytes * AdmittedShare / message)),
                 Shared = shared,
             },
             DirectoryBytesMax = (long)(heapBytes * DirectoryShare),

@@ -65,6 +65,9 @@ public sealed class NodeFailure : Exception
         KeyFileException => new NodeFailure(NodeExitCode.Key, cause.Message, cause),
         ForeignJournalException or JournalMismatchException or ForeignStoreException => new NodeFailure(NodeExitCode.ForeignData, cause.Message, cause),
         JournalDamageException => new NodeFailure(NodeExitCode.JournalDamaged, cause.Message, cause),
+        StoreDamageException { Reading: { Status: JournalReadStatus.Damaged } read } => new NodeFailure(NodeExitCode.JournalDamaged,
+            $"The witness has stopped, because it can read neither copy of an index page: {read.File} at byte {read.Offset}: "
+            + $"{read.Reason} Start it again. If the damage lasts, the start recovers from it or says what to do.", cause),
         DiskException { Errno: 23 or 24 } => new NodeFailure( // ENFILE, EMFILE
             NodeExitCode.Disk, $"{cause.Message} The witness has stopped, because it could open no more files. Raise the "
                 + "limit (LimitNOFILE under systemd, or ulimit -n), then start it again.", cause),

@@ -100,6 +100,7 @@ public static class NodeHost
         {
             NewId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes)),
             SegmentBytes = tiering?.SegmentBytes ?? options.Edge.JournalSegmentBytes,
+            ReservedBytes = 0, // Most segments of a quiet witness stay short, and the ballast covers a full disk.
             Tier = tiering?.Tier,
             OpenSegmentsMax = options.OpenSegmentsMax,
         };
@@ -125,7 +126,8 @@ public static class NodeHost
         CoreMailbox mailbox = new();
         identity.OnLearned = committee => mailbox.Post(new ChainInput(committee));
         ByteBudget input = new(options.Edge.InputBytesMax);
-        AdmissionQueue admissions = new(() => identity.Cluster, new AdmissionBound(options.Edge.AdmittedBytesShared, options.Edge.AdmittedBytesAlone))
+        AdmissionBound admitted = new(options.Edge.AdmittedBytesShared, options.Edge.AdmittedBytesAlone, options.Edge.AdmittedBatches);
+        AdmissionQueue admissions = new(() => identity.Cluster, admitted)
         {
             Instruments = instruments,
             Throttle = tiering?.Throttle,
@@ -163,7 +165,9 @@ public static class NodeHost
         peers.OnEnded = catchUp.Disconnect;
         NodeLoad load = new(instruments, admissions, mailbox, driver, store);
         StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload, load) { Tiering = tiering };
-        new NodeGauges(instruments.Meter, status).Register(() => identity.Committee, driver.Recorded, load, limiter, lines);
+        NodeGauges gauges = new(instruments.Meter, status);
+        gauges.Register(() => identity.Committee, driver.Recorded, load, limiter, lines);
+        gauges.Register(core);
         tiering?.Register(instruments.Meter);
         journal.SeparateRun();
         StorageClock clock = new(new ClockHost(FileDisk.At(options.DataDirectory)), () => journal.ClockMs);
@@ -207,8 +211,8 @@ public static class NodeHost
             }),
             lifetime.EverySecondAsync(slowReaders.Relieve),
             lifetime.EverySecondAsync(indexShares.OnSecond),
-            lifetime.EverySecondAsync(_ => ballast.Refill(space.BallastBytes)),
-            lifetime.EverySecondAsync(_ => clock.OnSecond()),
+            lifetime.EverySecondAsync(_ => ballast.Refill(space.BallastBytes, journal.Journal.LargestCommitBytes)),
+            clock.RunAsync(core.Seconds, lifetime.Stopping),
             lifetime.EverySecondAsync(_ => trimmer.OnSecond(GC.GetTotalAllocatedBytes())),
             lifetime.EverySecondAsync(_ =>
             {

@@ -17,8 +17,8 @@ internal sealed class StorageClock
 
     private const int PeriodsMax = 4096;
 
-    /// <summary>The proven time is saved this often, so a reboot makes batches seem newer by up to this much more.</summary>
-    private const long SaveEveryMs = 60_000;
+    /// <summary>The proven time is saved this often and at a stop, so a power cut makes batches seem newer by up to this much more.</summary>
+    private const long SaveEveryMs = 600_000;
 
     private const long Step = Storage.WitnessJournal.ClockStep;
 
@@ -72,6 +72,23 @@ internal sealed class StorageClock
         Period period = PeriodOf(storedAt);
         long unproven = Math.Max(0, _periods[0].From - storedAt);
         return Math.Max(LeastAgeOf(storedAt) + unproven, period.From < _bootFrom ? _host.UnixMs - storedAt - period.Offset - period.Lead : 0);
+    }
+
+    /// <summary>Looks whenever the signal says that the journal's clock is current, and saves the proven time at the end.</summary>
+    public async Task RunAsync(Signal seconds, CancellationToken stopping)
+    {
+        try
+        {
+            while (true)
+            {
+                await seconds.WaitAsync(stopping);
+                OnSecond();
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            Begin(_periods[^1].From, _periods[^1].Offset);
+        }
     }
 
     /// <summary>Notices a pause of the process, or a change of the wall clock.</summary>

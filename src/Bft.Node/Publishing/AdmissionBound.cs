@@ -8,19 +8,25 @@ namespace Bft.Node;
 /// busy.
 /// </summary>
 /// <remarks>The caller supplies the time.</remarks>
-/// <param name="shared">While several share. Unit: bytes.</param>
+/// <param name="shared">While several share, for each two of the batches. Unit: bytes.</param>
 /// <param name="alone">For one that is alone. Unit: bytes.</param>
-internal sealed class AdmissionBound(long shared, long alone)
+/// <param name="batches">So many are admitted however large they are, so that each core can verify one.</param>
+internal sealed class AdmissionBound(long shared, long alone, int batches = AdmissionBound.BatchesMin)
 {
+    /// <summary>One batch is verified while another is flushed.</summary>
+    public const int BatchesMin = 2;
+
     /// <summary>Two that ask within such a time share. Unit: microseconds.</summary>
     private const long SharedMicroseconds = 10_000_000;
 
     private PublicKey? _last;
     private long _sharedUntil = long.MinValue;
 
+    public int Batches => batches;
+
     /// <summary>Unit: bytes.</summary>
     /// <param name="nowMicroseconds">A clock that only rises.</param>
-    public long BytesAt(long nowMicroseconds) => nowMicroseconds < _sharedUntil ? shared : alone;
+    public long BytesAt(long nowMicroseconds) => nowMicroseconds < _sharedUntil ? shared * batches / BatchesMin : alone;
 
     /// <param name="party">Who wants something.</param>
     /// <param name="nowMicroseconds">A clock that only rises.</param>

@@ -34,7 +34,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     private const long AllAskedAheadMax = 32L * 1024 * 1024;
 
     private readonly Lock _lock = new();
-    private readonly FairOrder<Admission> _order = new() { BytesMax = 0, AheadMax = UnevenMax, BehindMax = UnevenMax };
+    private readonly FairOrder<Admission> _order = new() { BytesMax = 0, TurnsMin = bound.Batches, AheadMax = UnevenMax, BehindMax = UnevenMax };
     private readonly ConcurrentDictionary<PublicKey, ClientQuota> _quotas = new(); // bound: the keys that have been clients in this run
     private readonly ConcurrentDictionary<string, OrganisationQuota> _organisations = new(StringComparer.Ordinal); // bound: cluster.yaml
     private RateLimiter _messages;

@@ -10,9 +10,6 @@ namespace Bft.Node;
 /// </remarks>
 internal sealed class FairOrder<T>
 {
-    /// <summary>Turns served at a time, however large they are: one is verified while another is flushed.</summary>
-    public const int TurnsMin = 2;
-
     /// <summary>Turns that the mean size remembers.</summary>
     private const double Remembered = 64;
 
@@ -26,6 +23,9 @@ internal sealed class FairOrder<T>
 
     /// <summary>A turn is given while less than this is being served, or fewer than <see cref="TurnsMin"/>. The last one may exceed it by its own size. Unit: bytes.</summary>
     public required long BytesMax { get; set; }
+
+    /// <summary>Turns served at a time, however large they are.</summary>
+    public int TurnsMin { get; init; } = AdmissionBound.BatchesMin;
 
     /// <summary>Small turns go first while their party, at a weight of 1, is ahead of its share by less than this. Unit: that of costs. <value>Default 0.</value></summary>
     public long AheadMax { get; init; }

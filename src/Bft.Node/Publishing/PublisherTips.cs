@@ -11,6 +11,8 @@ internal sealed class PublisherTips
 {
     private readonly Dictionary<StreamId, (PublicKey Publisher, Slot Slot, TipFrame Tip)> _risen = [];
 
+    public bool IsEmpty => _risen.Count == 0;
+
     public void OnTip(StoredTip tip, TipFrame frame) => _risen[tip.Header.Id] = (tip.Header.Publisher, tip.Certificate.Batch.Slot, frame);
 
     public void TellTo(IWitnessOutputs outputs)

@@ -61,6 +61,8 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
         _wait = 0;
     }
 
+    public bool IsIdle => _running is null && store.Damages.Count == 0;
+
     public void OnTick()
     {
         if (_running is { } running)

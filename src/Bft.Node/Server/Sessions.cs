@@ -23,6 +23,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
     private readonly SharedLimit _calls =
         new(limiter.Parties, limits.SharedCallsMax, $"{limits.SharedCallsMax} open calls", ReservedCallsMin);
     private readonly ConcurrentDictionary<PublicKey, int> _open = new(); // bound: the open calls
+    private int _allOpen;
 
     /// <param name="requests">Of a call that has just begun.</param>
     /// <param name="replies">Of the same call.</param>
@@ -132,10 +133,12 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
     /// <summary>Counts a call for its key, its party and its connection until it is over.</summary>
     private SharedLimit.Share? Admit(BodyReader call, PublicKey client, bool isPeer)
     {
-        if (_open.AddOrUpdate(client, 1, static (_, count) => count + 1) > limits.SessionsPerIdentityMax)
+        int own = _open.AddOrUpdate(client, 1, static (_, count) => count + 1);
+        bool isCrowded = Interlocked.Increment(ref _allOpen) > limits.CallsMax / 2;
+        if (own > limits.SessionsPerIdentityMax || (isCrowded && own > limits.SessionsAssured))
         {
             Close(client);
-            throw TooMany(limits.SessionsPerIdentityMax, "calls");
+            throw TooMany(Math.Min(own - 1, limits.SessionsPerIdentityMax), "calls");
         }
 
         SharedLimit.Share? share = isPeer ? null : _calls.ShareOf(client);
@@ -180,6 +183,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
 
     private void Close(PublicKey client)
     {
+        Interlocked.Decrement(ref _allOpen);
         _open.AddOrUpdate(client, 0, static (_, count) => count - 1);
         _open.TryRemove(KeyValuePair.Create(client, 0));
     }

@@ -45,8 +45,7 @@ internal sealed class IndexShares(BatchStore store, Func<ClusterFile> cluster, l
         }
     }
 
-    private static long BytesOf(StreamLog log) =>
-        (log.Index.Slots.Count * StoredSlot.Bytes) + (log.Index.Certificates.Count * StoredCertificate.Bytes);
+    private static long BytesOf(StreamLog log) => log.Index.MemoryBytes;
 
     private static Account AccountOf(StreamHeader stream, ClusterDirectory directory)
     {

@@ -35,15 +35,15 @@ internal sealed class Ballast(FileDisk disk, ILogger log, CancellationToken stop
         lock (_lock)
         {
             Remove(FormerName);
-            Resize(WantedOf(bytesMax));
+            Resize(WantedOf(bytesMax, commitBytes: 0));
         }
     }
 
-    public void Refill(long bytesMax)
+    public void Refill(long bytesMax, long commitBytes)
     {
         lock (_lock)
         {
-            if (_bytes < bytesMax && FreeBytes() > bytesMax && WantedOf(bytesMax) is var wanted && _bytes < wanted * 3 / 4)
+            if (_bytes < bytesMax && FreeBytes() > bytesMax && WantedOf(bytesMax, commitBytes) is var wanted && _bytes < wanted * 3 / 4)
             {
                 Resize(wanted);
             }
@@ -82,8 +82,9 @@ internal sealed class Ballast(FileDisk disk, ILogger log, CancellationToken stop
 
     private long FreeBytes() => StatusReport.FreeBytesIn(disk.Directory);
 
-    /// <summary>Neither a start nor a compaction copies more than the journal holds, so a small one needs little.</summary>
-    private long WantedOf(long bytesMax) => Math.Min(bytesMax, BytesMin + StatusReport.BytesIn(disk.Directory));
+    /// <summary>A start copies the last commit, and a compaction makes do with any room, so a small journal needs little.</summary>
+    private long WantedOf(long bytesMax, long commitBytes) =>
+        Math.Min(bytesMax, BytesMin + (2 * commitBytes) + (StatusReport.BytesIn(disk.Directory) / 16));
 
     private void Resize(long bytes)
     {

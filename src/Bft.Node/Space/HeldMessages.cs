@@ -77,6 +77,9 @@ internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Fun
         }
     }
 
+    /// <summary>Positions that wait for their record can wait for the next second, because they are recorded only that often.</summary>
+    public bool IsIdle => !_hasChanged && _stopped.Count == 0;
+
     public void OnTick()
     {
         if (++_tick >= _recordAt && _unrecorded.Count > 0)

@@ -232,6 +232,9 @@ public sealed class PublisherRole
         }
     }
 
+    /// <summary>No certificate waits to be handed over (P5).</summary>
+    internal bool IsHandedOver => _links.IsAllShown;
+
     /// <summary>Time passes: resends (P3), hand-overs (P5), time-outs (P6).</summary>
     public void OnTick(PublisherEffects effects)
     {

@@ -392,6 +392,9 @@ public sealed partial class ReceiverRole
         }
     }
 
+    /// <summary>No stream waits for a witness.</summary>
+    internal bool IsIdle => _watched.Count == 0;
+
     /// <summary>Time passes: hand-overs for what too few witnesses hold (R5), other servers for what the tips show and nobody sent (R4).</summary>
     public void OnTick(ReceiverEffects effects)
     {

@@ -427,6 +427,12 @@ public sealed partial class WitnessRole
         ForgetHearsay();
     }
 
+    /// <inheritdoc cref="TickSchedule.Plan"/>
+    internal int TicksUntilDue => _fetches.IsIdle && _acks.IsIdle && _streams.HeldBytes.IsEmpty && _streams.Waiting.Count == 0
+        && !_recall.IsAsking && _offenders.IsIdle && PurgeExchange.IsIdle && _succession.IsIdle
+            ? _tips.TicksUntilDue
+            : 1;
+
     /// <summary>W8: more bytes have arrived on a fetch's connection. A fetch on a slow line is given time by this.</summary>
     public void OnFetchBytes(FetchOrder order, long bytes) => _fetches.OnBytes(order, bytes);
 

@@ -17,6 +17,8 @@ internal sealed class HeldBytes(long max)
 
     public bool HasTooMany => _count >= max / BytesPerBatch;
 
+    public bool IsEmpty => _count == 0;
+
     public long Value { get; private set; }
 
     public IEnumerable<VerifiedBatch> Batches =>

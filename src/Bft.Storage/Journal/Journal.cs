@@ -34,6 +34,7 @@ public sealed class Journal : IDisposable
     private bool _isProofWanted;
     private long _firstSegment;
     private readonly SortedSet<long> _checkpoints; // bound: the archive, and two
+    private readonly Dictionary<long, long> _lengths = []; // bound: the archive
     private List<long> _dropped = []; // given up, and deleted by the next commit
     private volatile ImmutableSortedSet<long> _archive; // kept for reading only: from before the checkpoint
     private volatile DurableEnd _durable;
@@ -217,6 +218,7 @@ public sealed class Journal : IDisposable
         }
 
         DurableMark = commit.Mark;
+        LargestCommitBytes = Math.Max(LargestCommitBytes, commit.Bytes);
         // Not the write offset: a record of the next commit may have begun a new segment already.
         PlacedBlock last = commit.Blocks[^1];
         _durable = new DurableEnd(last.Segment, last.Offset + last.Block.TotalBytes);
@@ -312,10 +314,17 @@ public sealed class Journal : IDisposable
         _archive = _archive.Except(dropped);
         _dropped.AddRange(dropped);
         _checkpoints.ExceptWith(dropped);
+        foreach (long segment in dropped)
+        {
+            _lengths.Remove(segment);
+        }
     }
 
     /// <summary>The segment that the last durable commit went to: nothing is written to lower ones. On any thread.</summary>
     internal long DurableSegment => _durable.Segment;
+
+    /// <summary>Of this run. On any thread.</summary>
+    internal long LargestCommitBytes { get; private set; }
 
     /// <summary>What is appended and may not have reached the disk yet.</summary>
     internal long UnwrittenBytes => PendingBytes + (_outstanding?.Bytes ?? 0);
@@ -328,7 +337,7 @@ public sealed class Journal : IDisposable
     /// <summary>The segment is only in the object store. On any thread.</summary>
     internal bool IsEvicted(long segment) => Tier?.Evicted.Contains(segment) == true;
 
-    /// <summary>Returns the bytes of an archived segment, or 0 if its file cannot be opened.</summary>
+    /// <summary>Returns the bytes of a segment, or 0 if its file cannot be opened.</summary>
     internal long LengthOf(long segment)
     {
         if (IsEvicted(segment))
@@ -336,9 +345,20 @@ public sealed class Journal : IDisposable
             return Tier!.Manifest.Segments.GetValueOrDefault(segment).Length;
         }
 
+        if (_lengths.TryGetValue(segment, out long known))
+        {
+            return known;
+        }
+
         try
         {
+            // Each checkpoint asks for all segments, and years make tens of thousands.
             using IDiskFile file = _disk.Open(SegmentName.Of(segment));
+            if (_archive.Contains(segment))
+            {
+                _lengths.Add(segment, file.Length);
+            }
+
             return file.Length;
         }
         catch (DiskException)

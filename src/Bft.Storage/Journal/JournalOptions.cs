@@ -21,6 +21,9 @@ public sealed record JournalOptions
     /// <value>The most segments that are open for reading, each with a file descriptor. Default 128, at least 1.</value>
     public int OpenSegmentsMax { get; init; } = OpenSegmentsByDefault;
 
+    /// <summary>A witness compacts its journal once small commits have left this much of their blocks empty.</summary>
+    internal long PaddingBytesMax { get; init; } = 16L << 20;
+
     /// <summary>The object store that holds old segments. Null keeps all of them on the disk.</summary>
     internal SegmentTier? Tier { get; init; }
 }

@@ -87,7 +87,7 @@ internal sealed class TierAudit(SegmentTier tier, SegmentMover mover, BatchStore
     {
         List<Scrubbed> damaged = [];
         TierPlan plan = tier.Plan;
-        Dictionary<long, JournalReadStatus> outcomes = suspects.Count == 0 ? [] : StoredParts.Check(store, suspects.ContainsKey);
+        Dictionary<long, JournalReadStatus> outcomes = suspects.Count == 0 ? [] : StoredParts.Check(store, suspects.Keys);
         foreach ((long segment, UploadedSegment? found) in suspects)
         {
             bool isUsed = outcomes.TryGetValue(segment, out JournalReadStatus outcome) || plan.Pinned.ContainsKey(segment);

@@ -8,7 +8,7 @@ using Bft.Protocol.Witnessing;
 namespace Bft.Storage;
 
 /// <summary>All streams that a witness stores: an index over its journal, which holds the bytes.</summary>
-/// <remarks>Any thread reads; the thread that owns the journal writes. A stream costs about 600 bytes here, and 20 a slot.</remarks>
+/// <remarks>Any thread reads; the thread that owns the journal writes. A stream costs about 700 bytes here, and its older rows stay on the disk.</remarks>
 /// <param name="pageRows">Rows of an index that are written together, once, by a checkpoint; it may change from one start to the next. Default 512: 10 KiB.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BatchStore(int pageRows = 512)
@@ -168,6 +168,23 @@ public sealed class BatchStore(int pageRows = 512)
 
     internal int PageRows => pageRows;
 
+    internal PageCache Pages { get; init; } = new(PageCache.BytesByDefault);
+
+    internal SegmentUse Use => field ??= new(Pages);
+
+    /// <summary>Has the next checkpoint write some of the written pages anew. Returns whether there are any.</summary>
+    internal bool MovePages(Predicate<IndexPage> which)
+    {
+        bool hasAny = false;
+        foreach (IndexPage page in _streams.SelectMany(log => log.Index.Pages).Where(page => page.IsWritten && which(page)))
+        {
+            page.MustMove = true;
+            hasAny = true;
+        }
+
+        return hasAny;
+    }
+
     /// <summary>Null until it is replayed.</summary>
     internal Journal? Journal { get; private set; }
 
@@ -230,6 +247,9 @@ public sealed class BatchStore(int pageRows = 512)
     {
         _publishers.Sort();
         Journal = journal;
+
+        // A checkpoint that a crash has cut short has no second copy, and the place of that may not be written yet.
+        Pages.Read = (at, bytes) => journal.IsDurable(at) ? journal.Read(at, bytes) : new JournalRead(JournalReadStatus.Dropped);
     }
 
     /// <summary>Reads a part of a stream.</summary>

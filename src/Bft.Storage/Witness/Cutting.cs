@@ -41,20 +41,7 @@ internal sealed class Cutting(StreamLog log)
     }
 
     /// <summary>Of the bodies in the lowest range whose bodies are kept; there is one.</summary>
-    public long OldestBytes
-    {
-        get
-        {
-            long bytes = 0;
-            Sequence end = EndOf(_next);
-            for (Sequence sequence = _floor; sequence < end; sequence = sequence.Following)
-            {
-                bytes += _index[sequence].BodyLength;
-            }
-
-            return bytes;
-        }
-    }
+    public long OldestBytes => _index.BodyBytes(_floor, EndOf(_next));
 
     /// <summary>A peer can neither copy a damaged range nor skip it while it is kept, so such history does not wait for the peers.</summary>
     public bool IsHistoryDamaged(StoreDamages damages) => damages.IsAnyIn(log.Header.Id, _first, _floor.Preceding);

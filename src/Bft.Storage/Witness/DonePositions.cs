@@ -17,23 +17,10 @@ internal static class DonePositions
 #endif
         consumers.Min(consumer => log.DoneBy(consumer).End);
 
-    /// <summary>Returns about the bytes of the kept bodies from a slot on. It adds up the shorter side of that slot.</summary>
+    /// <summary>Returns the bytes of the kept bodies from a slot on.</summary>
     public static long BodyBytesFrom(this StreamLog log, Sequence from)
     {
-        StreamIndex index = log.Index;
-        ulong floor = Math.Clamp(log.Planned.Floor.Value, index.First.Value, index.End.Value);
-        ulong start = Math.Clamp(from.Value, floor, index.End.Value);
-        return start - floor < index.End.Value - start ? Math.Max(0, log.BodyBytes - Sum(floor, start)) : Sum(start, index.End.Value);
-
-        long Sum(ulong first, ulong end)
-        {
-            long bytes = 0;
-            for (ulong slot = first; slot < end; slot++)
-            {
-                bytes += index[new Sequence(slot)].BodyLength;
-            }
-
-            return bytes;
-        }
+        Sequence floor = log.Planned.Floor;
+        return from <= floor ? log.BodyBytes : log.Index.BodyBytes(from, log.End);
     }
 }

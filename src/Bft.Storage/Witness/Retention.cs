@@ -19,6 +19,10 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
     /// <summary>The shared limits look at all streams of an organisation, so much traffic must not make that more frequent.</summary>
     private const int SharedPauseMs = 500;
 
+    /// <summary>A floor that the peers or a shared limit have raised makes history older without a word, so no topic rests longer.</summary>
+    private const int QuietMaxMs = 60_000;
+
+    private object? _rules;
     private long _sharedDue;
     private int _turn;
     private uint _looks; // one a second, or a few
@@ -44,21 +48,38 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
 
     /// <param name="now">The steady clock that certificates were stored by: a jump of the host's clock cuts nothing.</param>
     /// <param name="replicatedEnd">The slot of a stream from which everything stays, because the peers may not have it yet.</param>
+    /// <param name="rules">The same object as last time if no policy has changed since; null if that is not known.</param>
     /// <returns>To be planned before the next look.</returns>
-    public List<Cut> Decide(long now, Func<StreamId, Sequence> replicatedEnd)
+    public List<Cut> Decide(long now, Func<StreamId, Sequence> replicatedEnd, object? rules = null)
     {
         List<Cut> cuts = [];
         _looks++;
         ShortestRunningAge = null;
+        if (rules != _rules)
+        {
+            _rules = rules;
+            foreach (TopicStreams topic in store.Topics)
+            {
+                topic.QuietUntil = long.MinValue;
+            }
+        }
+
         foreach (TopicStreams topic in store.TakeTouched())
         {
             Decide(topic, now, replicatedEnd, cuts);
+            NoteAge(topic);
         }
 
         for (int i = Math.Min(TopicsInTurn, store.Topics.Count); i > 0; i--)
         {
             _turn = (_turn + 1) % store.Topics.Count;
-            Decide(store.Topics[_turn], now, replicatedEnd, cuts);
+            TopicStreams topic = store.Topics[_turn];
+            if (rules is null || now > topic.QuietUntil)
+            {
+                Decide(topic, now, replicatedEnd, cuts);
+            }
+
+            NoteAge(topic);
         }
 
         return cuts;
@@ -76,25 +97,39 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         List<Cutting> streams = shared(stream => stream.OldestAt is not null && !MustWaitForPeers(stream, replicatedEnd)
             && !policyOf(stream.Log.Header.Topic).IsNeeded(stream.Log, stream.BodiesEnd));
         streams.RemoveAll(stream => stream.Cut.Bytes == 0);
-        streams.ForEach(stream => store.ListOf(stream.Log.Header.Topic)?.History?.Add(stream.Log, stream.HistoryAt));
+        foreach (Cutting stream in streams)
+        {
+            TopicStreams? topic = store.ListOf(stream.Log.Header.Topic);
+            topic?.History?.Add(stream.Log, stream.HistoryAt);
+            topic?.QuietUntil = long.MinValue;
+        }
+
         return streams.ConvertAll(stream => stream.Cut);
     }
 
     private void Decide(TopicStreams topic, long now, Func<StreamId, Sequence> replicatedEnd, List<Cut> cuts)
     {
         // Twice in one look would cut twice: nothing is planned yet.
-        if (topic.Look == _looks || policyOf(topic.Topic) is not { } policy || policy == RetentionPolicy.KeepAll)
+        if (topic.Look == _looks)
         {
             return;
         }
 
         topic.Look = _looks;
-        if (RunningAge(topic, policy) is { } age && !(ShortestRunningAge <= age))
+        RetentionPolicy? policy = policyOf(topic.Topic);
+        if (policy is null || policy == RetentionPolicy.KeepAll)
         {
-            ShortestRunningAge = age;
+            topic.RunningAge = null;
+            topic.QuietUntil = now + QuietMaxMs;
+            return;
         }
 
-        if (topic.Count <= TopicStreams.FewMax && !IsAnythingOver(topic, policy, now))
+        (long? bodiesAt, long? historyAt) = OldestOf(topic);
+        topic.RunningAge = bodiesAt is not null ? policy.Age ?? policy.HistoryAge : historyAt is not null ? policy.HistoryAge : null;
+        topic.QuietUntil = policy.Limits is not null || topic.BodyBytes > policy.Bytes
+            ? long.MinValue
+            : Math.Min(now + QuietMaxMs, Math.Min(EndOf(policy.Age, bodiesAt), EndOf(LateHistoryAge(policy), historyAt)));
+        if (now <= topic.QuietUntil)
         {
             return;
         }
@@ -129,32 +164,28 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         cuts.AddRange(streams.Values.Select(stream => stream.Cut).Where(cut => cut.Bytes > 0));
     }
 
-    private static TimeSpan? RunningAge(TopicStreams topic, RetentionPolicy policy)
+    /// <summary>Returns when the oldest bodies and the oldest history without bodies were stored, or earlier times.</summary>
+    private static (long? Bodies, long? History) OldestOf(TopicStreams topic)
     {
-        bool hasBodies = topic.Bodies?.Oldest is not null;
-        bool hasHistory = topic.History?.Oldest is not null;
-        for (int i = 0; topic.Bodies is null && i < topic.Count && (policy.Age ?? policy.HistoryAge) is not null; i++)
+        if (topic.Count > TopicStreams.FewMax)
         {
-            Cutting stream = new(topic[i]);
-            hasBodies |= stream.OldestAt is not null;
-            hasHistory |= stream.HistoryAt is not null;
+            topic.Order();
+            return (topic.Bodies!.Oldest?.StoredAt, topic.History!.Oldest?.StoredAt);
         }
 
-        return hasBodies ? policy.Age ?? policy.HistoryAge : hasHistory ? policy.HistoryAge : null;
+        Cutting[] streams = [.. Enumerable.Range(0, (int)topic.Count).Select(place => new Cutting(topic[place]))];
+        return (streams.Min(stream => stream.OldestAt), streams.Min(stream => stream.HistoryAt));
     }
 
-    private static bool IsAnythingOver(TopicStreams topic, RetentionPolicy policy, long now)
-    {
-        for (int i = 0; i < topic.Count; i++)
-        {
-            Cutting stream = new(topic[i]);
-            if (IsOver(policy.Age, stream.OldestAt, now) || IsOver(LateHistoryAge(policy), stream.HistoryAt, now))
-            {
-                return true;
-            }
-        }
+    /// <summary>Returns the last time at which something is not over an age yet.</summary>
+    private static long EndOf(TimeSpan? age, long? storedAt) => (storedAt + (long?)age?.TotalMilliseconds) ?? long.MaxValue;
 
-        return policy.Limits is not null || topic.BodyBytes > policy.Bytes;
+    private void NoteAge(TopicStreams topic)
+    {
+        if (topic.RunningAge is { } age && !(ShortestRunningAge <= age))
+        {
+            ShortestRunningAge = age;
+        }
     }
 
     private void CutBodies(

@@ -93,7 +93,7 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
         Done = segment;
         if (fault is not null)
         {
-            StoredParts.Check(store, each => each == segment);
+            StoredParts.Check(store, [segment]);
         }
 
         return fault;
@@ -116,18 +116,20 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
     {
         foreach (StreamLog log in store.Streams)
         {
-            StreamIndex index = log.Index;
-            for (long row = index.Slots.Count - 1; row >= 0; row--)
+            log.Walk(index =>
             {
-                StoredSlot slot = index.Slots[row];
-                Reach(slot.Segment, (long)slot.Offset + log.StatementLength + slot.BodyLength);
-            }
+                for (long row = index.Slots.Count - 1; row >= 0; row--)
+                {
+                    StoredSlot slot = index.Slots[row];
+                    Reach(slot.Segment, (long)slot.Offset + log.StatementLength + slot.BodyLength);
+                }
 
-            for (long row = index.Certificates.Count - 1; row >= 0; row--)
-            {
-                JournalPosition at = index.Certificates[row].Position;
-                Reach(at.Segment, at.Offset + at.Length);
-            }
+                for (long row = index.Certificates.Count - 1; row >= 0; row--)
+                {
+                    JournalPosition at = index.Certificates[row].Position;
+                    Reach(at.Segment, at.Offset + at.Length);
+                }
+            });
         }
 
         void Reach(long segment, long end) => _ends[segment] = Math.Max(end, _ends.GetValueOrDefault(segment));

@@ -5,15 +5,15 @@ namespace Bft.Storage;
 internal sealed class Snapshot(byte[] begin)
 {
     private readonly RecordRun _records = new();
-    private readonly List<(byte[] Bytes, Action<JournalPosition> Placed)> _pages = [];
+    private readonly List<IndexPage> _pages = [];
     private readonly List<JournalPosition> _places = [];
 
     public void Add(WitnessRecordKind kind, byte[] head) => _records.Add((byte)kind, head);
 
     /// <summary>Adds a page of an index, and says its number.</summary>
-    public int AddPage(byte[] bytes, Action<JournalPosition> placed)
+    public int AddPage(IndexPage page)
     {
-        _pages.Add((bytes, placed));
+        _pages.Add(page);
         return _pages.Count - 1;
     }
 
@@ -21,20 +21,22 @@ internal sealed class Snapshot(byte[] begin)
     public void AppendTo(Journal journal)
     {
         journal.Append((byte)WitnessRecordKind.Checkpoint, begin);
-        foreach ((byte[] bytes, Action<JournalPosition> _) in _pages)
+        foreach (IndexPage page in _pages)
         {
-            _places.Add(journal.Append((byte)WitnessRecordKind.Page, [], bytes));
+            _places.Add(journal.Append((byte)WitnessRecordKind.Page, [], page.Bytes));
         }
 
         journal.Append(_records);
     }
 
-    /// <summary>The checkpoint is sealed: its pages lie where its first copy has them.</summary>
-    public void Place()
+    /// <summary>The checkpoint is sealed: its pages lie where its first copy has them. Returns those pages.</summary>
+    public List<IndexPage> Place(PageCache cache)
     {
         for (int i = 0; i < _pages.Count; i++)
         {
-            _pages[i].Placed(_places[i]);
+            _pages[i].Place(_places[i], cache);
         }
+
+        return _pages;
     }
 }

@@ -115,8 +115,16 @@ public sealed class StoreDamages
 
 /// <summary>What is stored reads back wrong, or was cut meanwhile. It is not served; peers have it too.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StoreDamageException(StreamId stream, JournalRead read)
-    : BftException($"A record of stream {stream} cannot be read ({read.Status}): {read.File} at byte {read.Offset}: {read.Reason}")
+public sealed class StoreDamageException : BftException
 {
-    public JournalRead Reading { get; } = read;
+    public StoreDamageException(StreamId stream, JournalRead read)
+        : base($"A record of stream {stream} cannot be read ({read.Status}): {read.File} at byte {read.Offset}: {read.Reason}") =>
+        Reading = read;
+
+    /// <summary>For a page of an index, which no peer has.</summary>
+    internal StoreDamageException(JournalRead read)
+        : base($"An index page cannot be read from either copy ({read.Status}): {read.File} at byte {read.Offset}: {read.Reason}") =>
+        Reading = read;
+
+    public JournalRead Reading { get; }
 }

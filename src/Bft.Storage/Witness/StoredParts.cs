@@ -7,38 +7,37 @@ internal static class StoredParts
 {
     /// <summary>Each read notes its own damage in <see cref="BatchStore.Damages"/>.</summary>
     /// <returns>For each of the segments that holds anything: the outcome of a read that failed, or else Ok.</returns>
-    public static Dictionary<long, JournalReadStatus> Check(BatchStore store, Predicate<long> isSuspect)
+    public static Dictionary<long, JournalReadStatus> Check(BatchStore store, IEnumerable<long> suspects)
     {
+        long[] segments = [.. suspects.Order()];
         Dictionary<long, JournalReadStatus> outcomes = [];
         bool isStoreDown = false;
         foreach (StreamLog log in store.Streams)
         {
-            StreamIndex index = log.Index;
-            for (long row = 0; row < index.Slots.Count; row++)
+            log.Walk(index =>
             {
-                Read(log, index.Slots[row].Segment, new DamagedPart(log.Header.Id, new Sequence(index.First.Value + (ulong)row)));
-            }
+                foreach ((long row, StoredSlot slot) in index.Slots.In(segments))
+                {
+                    Read(log, slot.Segment, new DamagedPart(log.Header.Id, index.SlotOf(row)));
+                }
 
-            for (long row = 0; row < index.Certificates.Count; row++)
-            {
-                StoredCertificate certificate = index.Certificates[row];
-                Read(log, certificate.Segment, new DamagedPart(log.Header.Id, new Sequence(certificate.Top), IsCertificate: true));
-            }
+                foreach ((_, StoredCertificate certificate) in index.Certificates.In(segments))
+                {
+                    Read(log, certificate.Segment, new DamagedPart(log.Header.Id, new Sequence(certificate.Top), IsCertificate: true));
+                }
+            });
         }
 
         return outcomes;
 
         void Read(StreamLog log, long segment, DamagedPart part)
         {
-            if (isSuspect(segment))
+            // Each read would wait for its own timeout while the store is down.
+            JournalReadStatus outcome = isStoreDown ? JournalReadStatus.Unavailable : log.Check(part);
+            isStoreDown = outcome == JournalReadStatus.Unavailable;
+            if (!outcomes.TryAdd(segment, outcome) && outcome != JournalReadStatus.Ok && outcomes[segment] != JournalReadStatus.Damaged)
             {
-                // Each read would wait for its own timeout while the store is down.
-                JournalReadStatus outcome = isStoreDown ? JournalReadStatus.Unavailable : log.Check(part);
-                isStoreDown = outcome == JournalReadStatus.Unavailable;
-                if (!outcomes.TryAdd(segment, outcome) && outcome != JournalReadStatus.Ok && outcomes[segment] != JournalReadStatus.Damaged)
-                {
-                    outcomes[segment] = outcome;
-                }
+                outcomes[segment] = outcome;
             }
         }
     }

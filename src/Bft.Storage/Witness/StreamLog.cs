@@ -28,7 +28,7 @@ public sealed class StreamLog : IOfStream
     {
         Header = header;
         _store = store;
-        _statementLength = Signature.Length + BatchStatement.FixedLength + header.Topic.Length;
+        _statementLength = StatementLengthIn(header.Topic);
     }
 
     public StreamHeader Header { get; }
@@ -86,18 +86,18 @@ public sealed class StreamLog : IOfStream
     internal SegmentTier? Tier => _store.Journal?.Tier;
 
     /// <summary>The slots from <paramref name="from"/> up to the next certificate that is kept; null when nothing is stored there yet, or nothing is left.</summary>
-    public StoredRange? RangeFrom(Sequence from)
+    /// <exception cref="StoreDamageException">Both copies of an index page are lost.</exception>
+    public StoredRange? RangeFrom(Sequence from) => from >= End ? null : Find<StoredRange>(from, static (index, from) =>
     {
-        Sequence end = End; // before the index, which then has all below it
-        StreamIndex index = _index;
-        if (from >= end || from < index.First)
+        // The end was read before the index, which therefore has all below it.
+        if (from < index.First)
         {
             return null;
         }
 
         StoredCertificate certificate = index.Certificates[index.CertificateFor(from)];
         return new StoredRange(from, new Sequence(certificate.Top), certificate.Position);
-    }
+    });
 
     /// <summary>R4: the certificate that proves a floor: the one of the slot before it where that is kept, else the tip's.</summary>
     /// <param name="floor"><see cref="Floor"/> or <see cref="FirstKept"/>; above 0.</param>
@@ -162,11 +162,11 @@ public sealed class StreamLog : IOfStream
         return Restored.Certificate(bytes.Span) ?? throw new InvalidOperationException($"The certificate of the stored tip {Tip} is malformed, although its checksum is correct.");
     }
 
-    private JournalPosition? ProofOf(Sequence floor)
+    private JournalPosition? ProofOf(Sequence floor) => Find<JournalPosition>(floor, static (index, floor) =>
     {
-        StreamIndex index = _index;
-        return index.Certificates[index.CertificateFor(floor.Preceding)] is var certificate && certificate.Top + 1 == floor.Value ? certificate.Position : null;
-    }
+        StoredCertificate certificate = index.Certificates[index.CertificateFor(floor.Preceding)];
+        return certificate.Top + 1 == floor.Value ? certificate.Position : null;
+    });
 
     /// <summary>The bytes of a range's certificate.</summary>
     /// <exception cref="StoreDamageException">The disk gave other bytes.</exception>
@@ -212,22 +212,19 @@ public sealed class StreamLog : IOfStream
     internal long StoredBytes =>
         BodyBytes + (_index.Slots.Count * 2 * _statementLength) + (_index.Certificates.Count * BlockHeader.Alignment);
 
-    /// <summary>Returns about what a compaction would leave of <see cref="JournalBytes"/>. It reads the whole index.</summary>
+    /// <summary>Returns about what a compaction would leave of <see cref="JournalBytes"/>.</summary>
     internal long CompactedBytes()
     {
-        long bytes = JournalBytes;
-        for (long i = 0; i < _index.Certificates.Count; i++)
-        {
-            bytes -= BlockHeader.Alignment - _index.Certificates[i].Position.Length;
-        }
-
-        return bytes;
+        IndexRows<StoredCertificate> certificates = _index.Certificates;
+        return JournalBytes - (certificates.Count * BlockHeader.Alignment) + certificates.Lengths(0, certificates.Count);
     }
 
     /// <inheritdoc cref="DonePositions"/>
     internal DonePosition[] Done { get; set; } = [];
 
     internal int StatementLength => _statementLength;
+
+    internal static int StatementLengthIn(Topic topic) => Signature.Length + BatchStatement.FixedLength + topic.Length;
 
     /// <summary>What is recorded above the stored tip, by sequence; most streams have nothing there. For the thread that owns the journal.</summary>
     internal IEnumerable<Candidate> Candidates() => _candidates == CandidateTable.None ? [] : _candidates.InOrder();
@@ -355,7 +352,7 @@ public sealed class StreamLog : IOfStream
         StreamIndex index = _index;
         if (sequence >= index.First && sequence < index.End)
         {
-            index.Slots.Replace((long)(sequence.Value - index.First.Value), slot);
+            _index = index.With(sequence, slot);
         }
     }
 
@@ -446,11 +443,7 @@ public sealed class StreamLog : IOfStream
     /// <summary>S3: bodies below the floor are not kept; at once, for what is stored next has none.</summary>
     internal void Skip(Sequence floor)
     {
-        for (Sequence sequence = Planned.Floor; sequence < floor && sequence < _index.End; sequence = sequence.Following)
-        {
-            BodyBytes -= _index[sequence].BodyLength;
-        }
-
+        BodyBytes -= _index.BodyBytes(Planned.Floor, floor);
         Planned = Planned with { Floor = floor > Planned.Floor ? floor : Planned.Floor };
         Volatile.Write(ref _floor, (long)Planned.Floor.Value);
     }
@@ -476,7 +469,7 @@ public sealed class StreamLog : IOfStream
         Volatile.Write(ref _floor, Math.Max((long)floor.Value, Volatile.Read(ref _floor)));
         if (first > FirstKept)
         {
-            _index = _index.Rewritten(first, static (_, slot) => slot, static certificate => certificate);
+            _index = _index.From(first);
         }
     }
 
@@ -494,11 +487,7 @@ public sealed class StreamLog : IOfStream
     internal void Restore(StreamIndex index, Sequence floor, StreamTip? tip)
     {
         Planned = (floor, index.First);
-        for (Sequence sequence = floor; sequence < index.End; sequence = sequence.Following)
-        {
-            BodyBytes += index[sequence].BodyLength;
-        }
-
+        BodyBytes += index.BodyBytes(floor, index.End);
         Volatile.Write(ref _floor, (long)floor.Value);
         _index = index;
         _tip = tip;
@@ -520,9 +509,37 @@ public sealed class StreamLog : IOfStream
         }
     }
 
-    private StoredSlot? SlotAt(Sequence sequence)
+    /// <summary>Reads much of the index on any thread. The walk begins again if retention overtakes it.</summary>
+    internal void Walk(Action<StreamIndex> walk) => Find<bool>(Sequence.Zero, (index, _) =>
     {
-        StreamIndex index = _index;
-        return sequence >= index.First && sequence < index.End ? index[sequence] : null;
+        walk(index);
+        return true;
+    });
+
+    /// <summary>S2: a checkpoint is being made.</summary>
+    internal void Page(int pageRows) => _index = _index.Paged(pageRows);
+
+    private StoredSlot? SlotAt(Sequence sequence) => Find<StoredSlot>(sequence, static (index, sequence) =>
+        sequence >= index.First && sequence < index.End ? index[sequence] : null);
+
+    /// <summary>Looks something up in the index, whose pages retention or a purge may delete meanwhile.</summary>
+    private T? Find<T>(Sequence sequence, Func<StreamIndex, Sequence, T?> find)
+        where T : struct
+    {
+        while (true)
+        {
+            StreamIndex index = _index;
+            try
+            {
+                return find(index, sequence);
+            }
+            catch (StoreDamageException failure) when (failure.Reading.Status == JournalReadStatus.Dropped)
+            {
+                if (index == _index)
+                {
+                    return null;
+                }
+            }
+        }
     }
 }

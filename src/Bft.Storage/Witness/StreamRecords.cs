@@ -16,12 +16,11 @@ internal static class StreamRecords
 
     /// <param name="log">All of it is durable.</param>
     /// <param name="snapshot">Takes the pages that are to be written.</param>
-    /// <param name="pageRows">Rows that make a page.</param>
-    public static byte[] Stream(StreamLog log, Snapshot snapshot, int pageRows)
+    public static byte[] Stream(StreamLog log, Snapshot snapshot)
     {
         StreamTip? tip = log.TipInMemory;
-        byte[] slots = log.Index.Slots.Write(snapshot, pageRows);
-        byte[] certificates = log.Index.Certificates.Write(snapshot, pageRows);
+        byte[] slots = log.Index.Slots.Write(snapshot);
+        byte[] certificates = log.Index.Certificates.Write(snapshot);
         byte[] bytes = new byte[PublicKey.Length + Incarnation.Length + 2 + log.Header.Topic.Length + 8 + 8 + 1 + (tip is null ? 0 : Digest.Length)
             + (2 * 4) + slots.Length + certificates.Length];
         StatementWriter writer = new(bytes);
@@ -48,18 +47,23 @@ internal static class StreamRecords
         PublicKey publisher = reader.PublicKey();
         Incarnation incarnation = reader.Incarnation();
         Topic topic = reader.Topic();
-        StreamIndex index = new(reader.Sequence());
+        Sequence first = reader.Sequence();
         Sequence floor = reader.Sequence();
         int tipKind = reader.U8();
         Digest tipDigest = tipKind == NoTip ? default : reader.Digest();
         int slotsLength = reader.Count(head.Length);
         int certificatesLength = reader.Count(head.Length);
-        ReadOnlySpan<byte> slots = reader.Bytes(slotsLength);
-        ReadOnlySpan<byte> certificates = reader.Bytes(certificatesLength);
-        if (!reader.IsComplete || !index.Slots.TryRead(slots, pages) || !index.Certificates.TryRead(certificates, pages))
+        ReadOnlySpan<byte> slotBytes = reader.Bytes(slotsLength);
+        ReadOnlySpan<byte> certificateBytes = reader.Bytes(certificatesLength);
+        if (!reader.IsComplete
+            || IndexRows<StoredSlot>.TryRead(slotBytes, pages) is not { } slots
+            || IndexRows<StoredCertificate>.TryRead(certificateBytes, pages) is not { } certificates)
         {
             return null;
         }
+
+        StreamIndex index = new(first, slots, certificates);
+        pages.Check(index, floor, StreamLog.StatementLengthIn(topic));
 
         // The tip ends the last range, whose certificate is its proof.
         bool isWhole = tipKind <= SignedTip && index.First <= floor

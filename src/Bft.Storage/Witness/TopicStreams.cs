@@ -23,6 +23,12 @@ internal sealed class TopicStreams : AppendList<StreamLog>
     /// <summary>The number of the look at which retention decided here last.</summary>
     public uint Look { get; set; }
 
+    /// <summary>Retention has nothing to do here up to this time, unless something is stored or the policy changes.</summary>
+    public long QuietUntil { get; set; } = long.MinValue;
+
+    /// <summary>The age limit that its data was approaching at the last look, if any.</summary>
+    public TimeSpan? RunningAge { get; set; }
+
     /// <summary>By the lowest range whose bodies are kept; null while the topic keeps all, or has few streams.</summary>
     public AgeOrder? Bodies { get; private set; }
 

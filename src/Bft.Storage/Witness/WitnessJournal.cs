@@ -22,6 +22,7 @@ public sealed class WitnessJournal : IDisposable
     private readonly Committee _committee;
     private readonly WitnessIndex _self;
     private readonly long _segmentBytes;
+    private readonly long _paddingBytesMax;
     private SteadyClock _clock;
     private readonly Retention? _retention;
     private readonly List<byte[]> _evidence; // bound: one per offender, and stream of an offender
@@ -31,11 +32,13 @@ public sealed class WitnessJournal : IDisposable
     private long _looked;
     private long _storedSinceLook;
     private long _cutBytes;
+    private long _paddingBytes;
     private long _purgedBytes;
     private int _compactingCheckpoints; // that are still due
     private long _scarceLookAt;
     private readonly SortedSet<long> _superseded; // segments of earlier checkpoints, some of which hold pages that are named still; bound: the archive
     private HashSet<long> _named = []; // segments with pages that the last checkpoint names
+    private List<IndexPage> _sealedPages = []; // of the checkpoint that is being written
     private bool _isCopyLost;
     private List<long> _wanted = []; // segments that the last compaction chose
     private bool _hasAll;
@@ -50,6 +53,7 @@ public sealed class WitnessJournal : IDisposable
         _committee = committee;
         _self = self;
         _segmentBytes = options.SegmentBytes;
+        _paddingBytesMax = options.PaddingBytesMax;
         _clock = new SteadyClock(replay.Clock);
         _clockRecorded = replay.Clock;
         _evidence = replay.Evidence;
@@ -57,7 +61,6 @@ public sealed class WitnessJournal : IDisposable
         Directory = () => directory;
         _retention = retention is null ? null : new Retention(store, retention);
         _superseded = [.. replay.Superseded];
-        _isCopyLost = replay.HasLostCopy;
         PagesRead = replay.PagesRead;
         _hasAll = replay.HasAll;
         IsNew = !replay.HasIdentity;
@@ -79,7 +82,7 @@ public sealed class WitnessJournal : IDisposable
     public long EvidenceCount => Volatile.Read(ref _evidenceCount);
 
     /// <summary>S2: a start would replay nearly a segment (a little less: or the next one would be begun for a commit or two); or enough was cut that a checkpoint gives back more than it costs; or a copy of the last one is damaged. Seal one when all is durable.</summary>
-    public bool IsCheckpointDue => Journal.IsTwinMissing || _isCopyLost
+    public bool IsCheckpointDue => Journal.IsTwinMissing || _isCopyLost || _store.Pages.HasLostCopy
         || Journal.BytesSinceCheckpoint >= Math.Max(_segmentBytes - (_segmentBytes / 16), 8 * Journal.CheckpointBytes)
         || IsCompactionDue || Journal.Tier?.HasArrivals == true;
 
@@ -88,7 +91,13 @@ public sealed class WitnessJournal : IDisposable
     /// </summary>
     internal Func<IEnumerable<byte[]>> Directory { get; set; }
 
-    private bool IsCompactionDue => _compactingCheckpoints > 0 || _cutBytes >= Math.Max(_segmentBytes, 2 * Journal.CheckpointBytes);
+    /// <summary>The next tick has nothing to do that cannot wait for a second.</summary>
+    internal bool IsIdle => Journal.IsQuiet && !_isDeletionDue && !_isSharedDue && _storedSinceLook < _segmentBytes / 4
+        && _retention?.Pending.IsEmpty != false && !IsCheckpointDue;
+
+    private bool IsCompactionDue => _compactingCheckpoints > 0
+        || _cutBytes >= Math.Max(_segmentBytes, 2 * Journal.CheckpointBytes)
+        || _paddingBytes >= Math.Max(_paddingBytesMax, 4 * Journal.CheckpointBytes);
 
     /// <summary>Opens or creates the journal of a directory; its records rebuild the role and the store (W9).</summary>
     /// <param name="disk">The directory.</param>
@@ -117,8 +126,9 @@ public sealed class WitnessJournal : IDisposable
         journal._retention?.Start();
 
         // Otherwise a witness that restarts before it has cut a whole segment would never give the space back.
-        journal._cutBytes = new Compaction(store, journal.Journal)
-            .CutBytes(options.SegmentBytes, wasCompacted: !journal._hasAll || store.HasPurges);
+        Compaction compaction = new(store, journal.Journal);
+        journal._cutBytes = compaction.CutBytes(options.SegmentBytes, wasCompacted: !journal._hasAll || store.HasPurges);
+        journal._paddingBytes = compaction.PaddingBytes();
         journal.OnPurged(replay.PurgedBytes);
         options.Tier?.Plan = TierPlan.Of(journal.Journal, store, wanted: []);
         if (!replay.HasIdentity)
@@ -242,13 +252,7 @@ public sealed class WitnessJournal : IDisposable
     public bool OnDamaged(long segment)
     {
         bool isNeeded = Journal.Segments.Any(each => each.Segment == segment);
-        foreach (StreamLog log in _store.Streams)
-        {
-            bool IsThere(IndexPage page) => page.IsWritten && (page.At.Segment == segment || page.At.Segment + 1 == segment);
-            isNeeded |= log.Index.Pages.Any(IsThere);
-            log.Index.Renew(IsThere);
-        }
-
+        isNeeded |= _store.MovePages(page => page.At.Segment == segment || page.At.Segment + 1 == segment);
         _isCopyLost |= isNeeded;
         return isNeeded;
     }
@@ -282,7 +286,7 @@ public sealed class WitnessJournal : IDisposable
             _looked = _clock.Elapsed;
             _storedSinceLook = 0;
             _isSharedDue = true;
-            TryPlan(_retention.Decide(_clock.Elapsed, replicatedEnd));
+            TryPlan(_retention.Decide(_clock.Elapsed, replicatedEnd, Rules?.Invoke()));
         }
 
         if (_isSharedDue && _retention.Pending.IsEmpty)
@@ -307,6 +311,9 @@ public sealed class WitnessJournal : IDisposable
     internal long? ScarceBytes { get; set; }
 
     internal SharedRetention? SharedRetention { get; set; }
+
+    /// <summary>Returns another object whenever a topic's policy may have changed. Without it, each look asks for the policies.</summary>
+    internal Func<object>? Rules { get; set; }
 
     internal IDeletionBarrier? Barrier { get; set; }
 
@@ -348,15 +355,17 @@ public sealed class WitnessJournal : IDisposable
         if (!_hasAll && !(ScarceBytes is { } free ? compaction.Reclaim(_segmentBytes, free) : compaction.Run(_segmentBytes)))
         {
             _cutBytes = 0;
+            _paddingBytes = 0;
         }
 
         _compactingCheckpoints = Math.Max(0, _compactingCheckpoints - 1);
         _wanted = compaction.Wanted;
         compaction.MergePages();
         _superseded.UnionWith(Journal.CheckpointSegments);
+        _store.Pages.HasLostCopy = false; // before the pages are looked at, because a reader may find another at any time
         Snapshot snapshot = TakeSnapshot(role);
         JournalCommit commit = Journal.SealCheckpoint(snapshot.AppendTo);
-        snapshot.Place();
+        _sealedPages = snapshot.Place(_store.Pages);
         _named = compaction.PageSegments();
         _isCopyLost = false;
         return commit;
@@ -369,6 +378,9 @@ public sealed class WitnessJournal : IDisposable
         ArgumentNullException.ThrowIfNull(commit);
         Journal.OnDurable(commit);
         _isDeletionDue = false;
+        _paddingBytes += Math.Max(0, BlockHeader.Alignment - commit.Bytes);
+        _sealedPages.ForEach(static page => page.Unpin());
+        _sealedPages.Clear();
         CutWhatIsDurable(); // first: what is mended below a floor has no body, and must not be read as if it had an empty one
         while (_mended.TryPeek(out (ulong Mark, Action Apply) next) && next.Mark <= commit.Mark)
         {
@@ -378,12 +390,7 @@ public sealed class WitnessJournal : IDisposable
 
         if (commit.IsCheckpoint)
         {
-            HashSet<long> needed = _named;
-            if (!_hasAll)
-            {
-                needed.UnionWith(new Compaction(_store, Journal).Live().Keys);
-            }
-
+            HashSet<long> needed = [.. _named, .. _store.Use.Measure(_store.Streams).Keys];
             long[] dropped = [.. (_hasAll ? _superseded : Journal.Archive).Where(segment => !needed.Contains(segment))];
             Journal.DropArchived(dropped);
             _superseded.ExceptWith(dropped);
@@ -431,7 +438,7 @@ public sealed class WitnessJournal : IDisposable
             return;
         }
 
-        // A look reads the whole index, so a large journal gets fewer.
+        // A look visits every stream and page, so a large journal gets fewer.
         _scarceLookAt = _clock.Elapsed + (ClockStep * (1 + (Journal.Archive.Count / 256)));
         long gainMin = (Math.Min(_segmentBytes, free) / 8) + (4 * (Journal.CheckpointBytes + BlockHeader.Alignment));
         if (new Compaction(_store, Journal).ReclaimableBytes(free) > gainMin)
@@ -458,7 +465,8 @@ public sealed class WitnessJournal : IDisposable
         Snapshot snapshot = new(CheckpointRecords.Begin(new CheckpointHead(_committee.Cluster, _self.Value, _clockRecorded, _hasAll, _superseded)));
         foreach (StreamLog log in _store.Streams)
         {
-            snapshot.Add(WitnessRecordKind.Stream, StreamRecords.Stream(log, snapshot, _store.PageRows));
+            log.Page(_store.PageRows);
+            snapshot.Add(WitnessRecordKind.Stream, StreamRecords.Stream(log, snapshot));
         }
 
         foreach (Candidate candidate in _store.Streams.SelectMany(log => log.Candidates()))
@@ -540,11 +548,7 @@ public sealed class WitnessJournal : IDisposable
     private void Plan(Cut cut)
     {
         StreamLog log = cut.Log;
-        for (Sequence sequence = log.Planned.Floor; sequence < cut.Floor; sequence = sequence.Following)
-        {
-            log.BodyBytes -= log.Index[sequence].BodyLength;
-        }
-
+        log.BodyBytes -= log.Index.BodyBytes(log.Planned.Floor, cut.Floor);
         log.Planned = (cut.Floor, cut.First);
         _cutBytes += cut.Bytes;
         _cuts.Enqueue((Journal.NextMark, cut));

@@ -15,7 +15,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     private (VerifiedStatement Statement, JournalPosition Position)? _batch;
     private Sequence? _ackBase;
     private (Slot Slot, JournalPosition Statement)? _mended;
-    private readonly PageReader _pages = new(disk);
+    private readonly PageReader _pages = new(disk, store);
     private readonly List<StoredStream> _streams = []; // of a checkpoint: taken when all of them were read
     private HashSet<long>? _needed;
 
@@ -26,9 +26,6 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
 
     /// <summary>S2: segments that held checkpoints before the one that was replayed.</summary>
     public IReadOnlyCollection<long> Superseded { get; private set; } = [];
-
-    /// <summary>S2: a page of an index has one copy only.</summary>
-    public bool HasLostCopy => _pages.HasLostCopy;
 
     public int PagesRead => _pages.PagesRead;
 
@@ -50,7 +47,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     {
         TakeStreams();
         // Not the pages that are left: a cut behind the checkpoint took some away, and the next start reads them again before it comes to that.
-        _needed ??= [.. new Compaction(store, null!).Live().Keys, .. _pages.Named];
+        _needed ??= [.. store.Use.Measure(store.Streams).Keys, .. _pages.Named];
         return _needed.Contains(segment) || (HasAll && !Superseded.Contains(segment));
     }
 
@@ -112,10 +109,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
         TakeStreams();
         if (!isCheckpointSafe)
         {
-            foreach (StreamLog log in store.Streams)
-            {
-                log.Index.Renew(page => _pages.IsOwn(page.At));
-            }
+            store.MovePages(page => _pages.IsOwn(page.At));
         }
 
         if ((_batch?.Position ?? _mended?.Statement) is { } at)
@@ -367,6 +361,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
         {
             // Everything will be replayed instead: nothing of the checkpoint was taken.
             _streams.Clear();
+            store.Use.Clear();
             (HasIdentity, HasAll, Clock, Superseded) = (false, true, 0, []);
             throw;
         }

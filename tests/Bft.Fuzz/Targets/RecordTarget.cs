@@ -98,7 +98,7 @@ internal sealed class RecordTarget() : Target<byte[]?>("witness-record")
 
     private static bool TryStream(ReadOnlySpan<byte> head)
     {
-        using PageReader pages = new(new MemoryDisk());
+        using PageReader pages = new(new MemoryDisk(), new BatchStore());
         try
         {
             return StreamRecords.TryStream(World.Committee.Cluster, head, pages) is not null;

@@ -289,7 +289,7 @@ public sealed class AdmissionQueueTests
         }
 
         // The frequent publisher gets only what the last ones left free.
-        Assert.InRange(often.Count(batch => batch.IsCompleted), 0, FairOrder<int>.TurnsMin);
+        Assert.InRange(often.Count(batch => batch.IsCompleted), 0, AdmissionBound.BatchesMin);
 
         Task<IDisposable> SendAsync(int client) => EnterAsync(_gate, _keys[client], new PublishCost(1_000_000, 1, PerBatch: 999_999));
     }

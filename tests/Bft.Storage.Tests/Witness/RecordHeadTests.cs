@@ -73,9 +73,9 @@ public sealed class RecordHeadTests : IDisposable
         index.Certificates.Add(new StoredCertificate(top, 1000, new JournalPosition(1, 0, 1200, 3)));
         store.Restore(new StoredStream(header, index, index.First, new StreamTip(index.First, header.Id.Digest, isSigned: true, null)));
         store[header.Id].Planned = (new Sequence(floor), index.First);
-        using PageReader pages = new(new SimulatedDisk());
+        using PageReader pages = new(new SimulatedDisk(), store);
 
-        StoredStream? read = StreamRecords.TryStream(header.Cluster, StreamRecords.Stream(store[header.Id], new Snapshot([]), store.PageRows), pages);
+        StoredStream? read = StreamRecords.TryStream(header.Cluster, StreamRecords.Stream(store[header.Id], new Snapshot([])), pages);
 
         Assert.Equal(isWhole, read?.Floor == new Sequence(floor));
     }

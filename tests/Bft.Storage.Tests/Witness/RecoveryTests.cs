@@ -323,7 +323,7 @@ public sealed class RecoveryTests : IDisposable
 
         // It names pages of two rows here, 16 bytes each, where it would hold the rows themselves, 52 bytes a batch; and merges some.
         Assert.True(sizes.Count > 50);
-        Assert.InRange(sizes[^1], 1, 30_000);
+        Assert.InRange(sizes.TakeLast(16).Average(), 1, 15_000);
         Assert.InRange(CheckpointsOf(disk).Count(), 2, 24);
         CheckReads(witness, stream);
     }

@@ -18,11 +18,12 @@ internal sealed class StoringWitness : IDisposable
 
     public StoringWitness(
         TestCluster cluster, IDisk disk, RetentionPolicy? policy = null, int segmentBytes = 4096, NodeLimits? limits = null,
-        ulong run = 1, string? keptTopic = null)
+        ulong run = 1, string? keptTopic = null, long paddingBytesMax = long.MaxValue, int pageRows = 2)
     {
-        Store = new BatchStore(pageRows: 2); // so that a few batches fill pages
+        // A few batches fill pages, and most reads of those go to the disk.
+        Store = new BatchStore(pageRows) { Pages = new PageCache(bytesMax: 64 * pageRows) };
         Role = new WitnessRole(cluster.Committee, Self, cluster.SignerOf(Self), limits ?? NodeLimits.Default);
-        JournalOptions options = new() { NewId = new JournalId(7), SegmentBytes = segmentBytes };
+        JournalOptions options = new() { NewId = new JournalId(7), SegmentBytes = segmentBytes, PaddingBytesMax = paddingBytesMax };
         Journal = WitnessJournal.Open(disk, options, cluster.Committee, Self, Ed25519.Instance, Role, Store,
             policy is null ? null : topic => topic.Name == keptTopic ? RetentionPolicy.KeepAll : policy);
         Role.OnTick(_now, _effects);

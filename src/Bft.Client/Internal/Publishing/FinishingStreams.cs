@@ -20,6 +20,8 @@ internal sealed class FinishingStreams(Committee committee, BatchVerifier batche
     private WitnessSet _connected;
     private long _now;
 
+    public bool IsEmpty => _streams.Count == 0;
+
     public bool Has(Incarnation incarnation) => _streams.ContainsKey(incarnation);
 
     public IEnumerable<PublisherRole> Roles => _streams.Values.Select(stream => stream.Role);

@@ -209,6 +209,12 @@ internal sealed partial class PublisherDriver
         Perform();
     }
 
+    /// <inheritdoc cref="TickSchedule.Plan"/>
+    public int TicksUntilDue =>
+        _inFlight.Count > 0 || OpenRole?.IsHandedOver != true || _callForNew is not null || !_recovery.IsIdle || IsLeaving ? 1
+        : _certifiedAt + IdleTicks - _ticks is > 0 and var untilSaved ? (int)untilSaved
+        : TickSchedule.Idle;
+
     /// <param name="nowMs">The clock. Unit: milliseconds since 1970.</param>
     public void OnTick(long nowMs)
     {
@@ -216,8 +222,8 @@ internal sealed partial class PublisherDriver
         _ticks++;
         if (_full.WhyOver(_ticks) is { } why)
         {
-            EndWith(new PublishRefusedException(RefusalReason.OverLimit, _topic,
-                $"the witnesses refuse further calls from this publisher: {why}"));
+            string reason = $"the witnesses refuse further calls from this publisher: {why}";
+            EndWith(new PublishRefusedException(RefusalReason.OverLimit, _topic, reason) { IsOutOfCalls = true });
         }
 
         foreach (WitnessIndex witness in _committee.Members)

@@ -22,7 +22,14 @@ internal sealed class PublisherLoop : IPublisherOutputs
     /// <summary>The largest commit that the loop may perform on its own thread. Unit: bytes.</summary>
     private const long OwnCommitBytesMax = 256 * 1024;
 
+    /// <summary>Each so many busy publishers make all of them wake one tick less often, because switching is what they cost.</summary>
+    private const int PublishersPerTick = 64;
+
+    private const int TicksAtOnceMax = 10;
+
     private static readonly TimeSpan SpacingMax = TimeSpan.FromMilliseconds(60);
+
+    private static int _running;
 
     private readonly Committee _committee;
     private readonly Topic _topic;
@@ -47,7 +54,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private Slot _sent; // the batch that was given to a witness last, and
     private long _sentAt; // when
     private TimeSpan _certifyTime; // of the last batch
-    private volatile bool _hasTicked;
+    private bool _hasTicked;
     private QuorumCertificate? _newCertificate; // of this turn
 
     public PublisherLoop(
@@ -118,12 +125,14 @@ internal sealed class PublisherLoop : IPublisherOutputs
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         Exception? end = null;
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task ticking = PublisherTicks.Shared.RunAsync(ticks => OnTicksAsync(ticks, ended.Token), ended.Token);
+        using TickTimer ticks = new(TimeProvider.System, Wake);
+        Interlocked.Increment(ref _running);
         try
         {
+            ticks.Plan(1);
             while (_end is null && await _inputs.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
             {
+                Tick(ticks);
                 for (int i = 0; i < InputsMax && _inputs.Reader.TryRead(out PublisherInput? input); i++)
                 {
                     input(_driver);
@@ -142,6 +151,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
                 {
                     _left.TrySetResult();
                 }
+
+                int atOnce = Math.Min(Volatile.Read(ref _running) / PublishersPerTick, TicksAtOnceMax);
+                ticks.Plan(Math.Max(atOnce, _filler.IsFilling ? 1 : _driver.TicksUntilDue));
             }
         }
         catch (OperationCanceledException)
@@ -164,8 +176,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
             _inputs.Writer.TryComplete();
             _filler.Close(end ?? PublisherClosedException.Unsigned(_topic));
             IReadOnlyList<(object? Ticket, bool IsDurable)> tickets = _driver.End();
-            await ended.CancelAsync().ConfigureAwait(false);
-            await ticking.ConfigureAwait(false);
+            Interlocked.Decrement(ref _running);
 
             bool isClosed = false;
             try
@@ -340,10 +351,13 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
     void IPublisherOutputs.Ended(PublishException reason) => _end = reason;
 
-    private ValueTask OnTicksAsync(PublisherInput ticks, CancellationToken cancellationToken)
+    private void Tick(TickTimer ticks)
     {
-        _hasTicked = true;
-        return PostAsync(ticks, cancellationToken);
+        for (int due = ticks.Take(); due > 0; due--)
+        {
+            _hasTicked = true;
+            _driver.OnTick(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        }
     }
 
     /// <summary>P5: a certificate waits for a batch to travel with only until the end of the loop's turn.</summary>

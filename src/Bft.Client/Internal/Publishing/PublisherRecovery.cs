@@ -150,6 +150,9 @@ internal sealed class PublisherRecovery
         _finishing.OnCommittee(next);
     }
 
+    /// <summary>No older stream is being finished.</summary>
+    public bool IsIdle => _finishing.IsEmpty;
+
     public void OnTick()
     {
         foreach (WitnessIndex witness in _inquiry.OnTick())

@@ -34,7 +34,7 @@ internal interface IReceiverOutputs
     }
 
     /// <summary>f + 1 witnesses do not let the client read: a correct one does not.</summary>
-    void Refused(string why);
+    void Refused(string why, bool isOutOfCalls = false);
 
     /// <summary>For an operator.</summary>
     void Notify(ClientNotice notice);

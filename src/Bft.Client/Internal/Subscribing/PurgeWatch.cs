@@ -53,6 +53,8 @@ internal sealed class PurgeWatch(Committee committee, Topic topic, IReceiverOutp
     /// </summary>
     public bool IsSettled => _applied == Counter && (_rounds > 2 || !_doubtful.Concat(_asked.Keys).Except(Ends).Any());
 
+    public bool IsIdle => _applied == Counter && _asked.Count + _doubtful.Count == 0;
+
     /// <summary>The streams of the reader's end.</summary>
     public IEnumerable<StreamId> Ends { get; init; } = [];
 

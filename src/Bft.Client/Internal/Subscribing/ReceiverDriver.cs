@@ -248,6 +248,13 @@ internal sealed partial class ReceiverDriver
         Perform();
     }
 
+    /// <inheritdoc cref="TickSchedule.Plan"/>
+    public int TicksUntilDue => _role is { IsIdle: true } && _search is null && _tips.IsEmpty && !_turn.IsLagging && _cutBy is null
+        && _unconfirmed.WaitingSinceMs is null && _purges.IsIdle && Credit.HasRoom(heldForMs: 0)
+        && _serving.IsIdle(_nowMs, _options.SilenceMax) && _watched.IsIdle(_nowMs)
+            ? TickSchedule.Idle
+            : 1;
+
     /// <summary>Time passes. The first tick dials.</summary>
     public void OnTick(long nowMs)
     {
@@ -255,7 +262,7 @@ internal sealed partial class ReceiverDriver
         _askedAt ??= nowMs;
         if (_full.WhyOver(nowMs) is { } why)
         {
-            _outputs.Refused($"the witnesses refuse further calls from this subscription: {why}");
+            _outputs.Refused($"the witnesses refuse further calls from this subscription: {why}", isOutOfCalls: true);
         }
 
         foreach (WitnessIndex silent in _watched.OnTick(nowMs))

@@ -23,7 +23,6 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 {
     private const int InputsMax = 1024;
     private static readonly TimeSpan TellTime = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(20);
 
     private readonly Allowance[] _allowances;
     private readonly Topic _topic;
@@ -89,13 +88,21 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         Exception? end = null;
         using CancellationTokenSource ended = new();
         _ending = ended.Token;
-        Task ticking = TickAsync(ended.Token);
+
+        // If the channel is full, the loop is about to look anyway.
+        using TickTimer ticks = new(TimeProvider.System, () => _inputs.Writer.TryWrite(static _ => { }));
         try
         {
+            _inputs.Writer.TryWrite(static _ => { });
             while (await _inputs.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
             {
                 while (_inputs.Reader.TryRead(out ReceiverInput? input))
                 {
+                    for (int due = ticks.Take(); due > 0; due--)
+                    {
+                        OnTick(Driver);
+                    }
+
                     input(Driver);
                     if (_end is not null)
                     {
@@ -107,6 +114,8 @@ internal sealed class SubscriberLoop : IReceiverOutputs
                         return;
                     }
                 }
+
+                ticks.Plan(Driver.TicksUntilDue);
             }
         }
         catch (OperationCanceledException)
@@ -135,7 +144,6 @@ internal sealed class SubscriberLoop : IReceiverOutputs
             }
 
             await ended.CancelAsync().ConfigureAwait(false);
-            await ticking.ConfigureAwait(false);
             await Task.WhenAll(_running).ConfigureAwait(false);
         }
     }
@@ -204,7 +212,8 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => _end = new ForkException(_topic, fork, evidence);
 
-    void IReceiverOutputs.Refused(string why) => _end = new SubscriptionRefusedException(_topic, why);
+    void IReceiverOutputs.Refused(string why, bool isOutOfCalls) =>
+        _end = new SubscriptionRefusedException(_topic, why) { IsOutOfCalls = isOutOfCalls };
 
     void IReceiverOutputs.Notify(ClientNotice notice)
     {
@@ -260,23 +269,5 @@ internal sealed class SubscriberLoop : IReceiverOutputs
         }
 
         driver.OnTick(Environment.TickCount64);
-    }
-
-    private async Task TickAsync(CancellationToken cancellationToken)
-    {
-        ReceiverInput tick = OnTick;
-        using PeriodicTimer timer = new(Tick);
-        try
-        {
-            do
-            {
-                await PostAsync(tick, cancellationToken).ConfigureAwait(false);
-            }
-            while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false));
-        }
-        catch (OperationCanceledException)
-        {
-            // Disposed.
-        }
     }
 }

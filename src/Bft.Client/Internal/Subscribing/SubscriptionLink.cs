@@ -1,4 +1,5 @@
 using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
 using Bft.Protocol.Transfers;
 using Bft.Wire.Frames;
 
@@ -30,6 +31,10 @@ internal sealed class SubscriptionLink(SubscriptionChannel channel, ulong chance
     /// <summary>Whether no frame has come for too long, and the line is not busy either.</summary>
     public bool IsSilent(long nowMs, TimeSpan silenceMax) =>
         IsOpen && nowMs - LastHeard > silenceMax.TotalMilliseconds && !IsProgressing(nowMs);
+
+    /// <summary>Whether it needs neither a new call nor a look at its silence within the host's longest sleep.</summary>
+    public bool IsIdle(long nowMs, TimeSpan silenceMax) =>
+        IsOpen && nowMs + TickSchedule.SleepMaxMs - LastHeard <= silenceMax.TotalMilliseconds;
 
     /// <summary>Holds the witness to the speeds that are known now.</summary>
     public void MeasureAnew(long nowMs) => Transfer = IsOpen ? speeds.Begin(Witness!.Value, nowMs) : null;

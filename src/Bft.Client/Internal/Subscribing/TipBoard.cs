@@ -23,6 +23,8 @@ internal sealed class TipBoard(Committee committee, AckVerifier verifier)
     private int _turn;
     private long _now;
 
+    public bool IsEmpty => _waiting.Count == 0;
+
     public int WaitingOf(WitnessIndex witness) => _queues[witness.Value]?.Count ?? 0;
 
     public void OnTip(WitnessIndex from, QuorumCertificate tip, ReceiverRole role, ReceiverEffects effects)

@@ -30,6 +30,19 @@ internal sealed class WatchedWitnesses
     /// <summary>Null when the witness is not watched.</summary>
     public SubscriptionLink? LinkOf(WitnessIndex witness) => Array.Find(_links, link => link.Witness == witness);
 
+    public bool IsIdle(long nowMs)
+    {
+        foreach (SubscriptionLink link in _links)
+        {
+            if (!link.IsIdle(nowMs, _silenceMax))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
     /// <summary>Dials for the places that are free.</summary>
     /// <returns>Who said nothing for too long: heartbeats come every second.</returns>
     public IReadOnlyList<WitnessIndex> OnTick(long nowMs)

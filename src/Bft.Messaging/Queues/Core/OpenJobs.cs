@@ -24,6 +24,9 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     private long _order;
     private ulong _owned;
 
+    /// <summary>No job is open, except those that are delayed by more than a few seconds.</summary>
+    public bool IsEmpty => _jobs.Count == 0;
+
     /// <summary>This member's run.</summary>
     public ulong Run { get; private set; }
 

@@ -92,6 +92,10 @@ internal sealed class QueueMember : IProgressListener
     /// <summary>Whether a job could come again, or count as crashed, if no further record were stored.</summary>
     public bool HasUnsavedWork => _changes.HasNews || _lastWithChanges > _stored || Dispatcher.Claims > 0;
 
+    /// <summary>Whether the next tick can wait for a second, unless something else happens first.</summary>
+    public bool IsIdle => _isWhole && _jobs.IsEmpty && !_needsReview && !HasUnsavedWork && !IsStandingBy && !_claims.IsWorkElsewhere
+        && _stored == _members.Written && Intake.PausedSender is null;
+
     /// <inheritdoc cref="Membership.IsStandingBy"/>
     public bool IsStandingBy => _members.IsStandingBy;
 

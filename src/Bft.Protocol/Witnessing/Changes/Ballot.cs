@@ -168,6 +168,9 @@ internal sealed class Ballot(Roster roster, KnownStreams streams)
         }
     }
 
+    /// <summary>No change is being voted on.</summary>
+    public bool IsIdle => _tally.IsEmpty && _approved is null;
+
     public void OnTick(CommitGroup open, WitnessEffects effects)
     {
         if (_approved is not null && Terms is null)

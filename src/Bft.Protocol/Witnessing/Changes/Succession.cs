@@ -25,6 +25,8 @@ internal sealed class Succession
 
     public Ballot Ballot => _ballot;
 
+    public bool IsIdle => _ballot.IsIdle && TakeOver.IsIdle && _confirmations?.IsIdle != false;
+
     public TakeOver TakeOver { get; }
 
     /// <summary>The newest epoch for which the take-over is durable.</summary>

@@ -26,6 +26,9 @@ internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recal
 
     public bool IsDone => Level == roster.Committee.Epoch;
 
+    /// <summary>A leaver that is switched off is asked for ever, but that can wait for the next second.</summary>
+    public bool IsIdle => _readers.Length == 0 || (IsDone && _leavingSources == WitnessSet.Empty);
+
     /// <summary>E8: whether the previous committee's word still counts. After data loss, its keys may be long retired.</summary>
     public bool TrustsPrevious => roster.IsMember && !IsDone && !recall.IsSilenced;
 

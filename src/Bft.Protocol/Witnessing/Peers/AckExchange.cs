@@ -23,6 +23,9 @@ internal sealed class AckExchange
     private readonly HashSet<KnownStream> _streams = []; // the same
     private long _tick;
 
+    /// <summary>No ack will be told again. With many streams it does not look, because each turn of the core asks.</summary>
+    public bool IsIdle => _waiting.Count <= AgainMax && _waiting.All(static waiting => waiting.IsStored);
+
     /// <summary>An ack of the stream was told for the first time.</summary>
     public void OnSigned(KnownStream stream)
     {
@@ -96,6 +99,8 @@ internal sealed class AckExchange
 
         /// <summary>Acks go on.</summary>
         public bool IsBusy => !Stream.IsForgotten && Stream.Witness.NextOpen > _end;
+
+        public bool IsStored => Stream.IsForgotten || Stream.Witness.StoredEnd >= Stream.Witness.NextOpen;
 
         public bool IsDue(long tick) => _backOff.IsDue(tick);
 

@@ -19,6 +19,8 @@ internal sealed class ComparisonBudget
     private Sequence _next;
     private ulong _end;
 
+    public bool IsIdle => _current is null && _skipped.Count == 0;
+
     public bool TrySpend(KnownStream stream)
     {
         if (_left > 0)

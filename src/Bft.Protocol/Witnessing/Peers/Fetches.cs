@@ -136,6 +136,8 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
         }
     }
 
+    public bool IsIdle => _turns.Count == 0;
+
     public void OnTick(WitnessEffects effects)
     {
         _tick++;

@@ -80,6 +80,8 @@ internal sealed class Offenders(Roster roster)
         return true;
     }
 
+    public bool IsIdle => _budget.IsIdle;
+
     /// <summary>Time passed: what was left out is compared.</summary>
     public void OnTick(WitnessEffects effects)
     {

@@ -33,6 +33,11 @@ internal sealed class TipExchange(Committee committee)
 
     public Digest Digest => _tips.Digest;
 
+    /// <summary>When it next tells something.</summary>
+    public int TicksUntilDue => Array.FindIndex(_telling, 0, _peerEnd, static told => told is not null) >= 0 ? 1
+        : _risen.Count > 0 ? ChangesTicks - (int)(_ticks % ChangesTicks)
+        : HeartbeatTicks - (int)(_ticks % HeartbeatTicks);
+
     public void OnRisen(StreamWitness stream)
     {
         _tips.OnRisen(stream);

@@ -20,6 +20,9 @@ internal sealed class PurgeExchange(PurgedTopics purged)
 
     public bool HasClaims => _claims.Count > 0;
 
+    /// <summary>All that is left is the reminder each second.</summary>
+    public bool IsIdle => !HasClaims && _news.Count == 0 && (purged.Count == 0 || Array.TrueForAll(_told, static told => told is null));
+
     public ulong HighestIn(Topic topic, IEnumerable<Committee> committees) =>
         _claims.TryGetValue(topic, out PurgeClaims? claims) ? committees.SelectMany(one => one.Members).Max(claims.Of) : 0;
 

@@ -8,6 +8,10 @@ internal readonly record struct StoredSlot(int Segment, uint Offset, uint Statem
 {
     public static int Bytes => 20;
 
+    uint IIndexRow<StoredSlot>.Segment => (uint)Segment;
+
+    int IIndexRow<StoredSlot>.Length => BodyLength;
+
     public static StoredSlot At(JournalPosition statement, JournalPosition body) => body.Segment == statement.Segment && body.Offset == statement.Offset + statement.Length
         ? new StoredSlot(checked((int)statement.Segment), checked((uint)statement.Offset), statement.Checksum, body.Length, body.Checksum)
         : throw new InvalidOperationException("A body must directly follow its statement.");

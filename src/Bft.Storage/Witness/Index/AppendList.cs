@@ -15,21 +15,6 @@ internal class AppendList<T>
     /// <param name="index">Below a <see cref="Count"/> that the caller has read.</param>
     public T this[long index] => Volatile.Read(ref _chunks) is var chunks && chunks is T[] only ? only[index] : Volatile.Read(ref ((T[][])chunks)[index >> ChunkBits])[index & (ChunkLength - 1)];
 
-    /// <summary>Puts another item in place of one. Who reads meanwhile gets the one or the other, whole.</summary>
-    public void Replace(long index, T item)
-    {
-        T[] items = [.. _chunks as T[] ?? ((T[][])_chunks)[index >> ChunkBits]];
-        items[index & (ChunkLength - 1)] = item;
-        if (_chunks is T[][] chunks)
-        {
-            Volatile.Write(ref chunks[index >> ChunkBits], items);
-        }
-        else
-        {
-            Volatile.Write(ref _chunks, items);
-        }
-    }
-
     public void Add(T item)
     {
         int chunk = (int)(_count >> ChunkBits);

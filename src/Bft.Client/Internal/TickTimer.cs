@@ -1,0 +1,60 @@
+using Bft.Protocol.Model;
+
+namespace Bft.Client;
+
+/// <summary>Wakes a driver's loop when its <see cref="TickSchedule"/> says so. Only that loop calls it.</summary>
+internal sealed class TickTimer : IDisposable
+{
+    private readonly TickSchedule _schedule = new();
+    private readonly TimeProvider _time;
+    private readonly long _origin;
+    private readonly ITimer _timer;
+    private long _setForMs = long.MaxValue;
+    private long _reachedMs;
+    private volatile bool _hasFired;
+
+    /// <param name="time">The clock.</param>
+    /// <param name="wake">Makes the loop take a turn. It runs on the timer's thread.</param>
+    public TickTimer(TimeProvider time, Action wake)
+    {
+        _time = time;
+        _origin = time.GetTimestamp();
+        _timer = time.CreateTimer(OnFired, null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+
+        void OnFired(object? state)
+        {
+            _hasFired = true;
+            wake();
+        }
+    }
+
+    /// <summary>A timer may fire a little early, which must not cost a second wake-up.</summary>
+    private long NowMs => Math.Max(_reachedMs, (long)_time.GetElapsedTime(_origin).TotalMilliseconds);
+
+    /// <summary>Returns the ticks that the driver must get before the next input.</summary>
+    public int Take()
+    {
+        if (_hasFired)
+        {
+            _hasFired = false;
+            _reachedMs = Math.Min(_setForMs, NowMs + (TickSchedule.TickMs / 4));
+            _setForMs = long.MaxValue;
+        }
+
+        return _schedule.Take(NowMs);
+    }
+
+    /// <summary>Call it at the end of each turn.</summary>
+    public void Plan(int ticksUntilDue)
+    {
+        // A timer that is set for an earlier time stays, because setting it after each input would cost more.
+        _schedule.Plan(ticksUntilDue);
+        if (_schedule.DueMs < _setForMs)
+        {
+            _setForMs = Math.Max(_schedule.DueMs, NowMs);
+            _timer.Change(TimeSpan.FromMilliseconds(Math.Max(0, _setForMs - NowMs)), Timeout.InfiniteTimeSpan);
+        }
+    }
+
+    public void Dispose() => _timer.Dispose();
+}

@@ -1,0 +1,14 @@
+using System.Diagnostics;
+
+namespace Bft.Node;
+
+/// <summary>Adds up the time in which one thread does not wait for work. Any thread reads it.</summary>
+internal sealed class BusyTime
+{
+    private long _ticks;
+
+    public double Seconds => (double)Volatile.Read(ref _ticks) / Stopwatch.Frequency;
+
+    /// <param name="begun">The timestamp at which the thread took up the work that it has just finished.</param>
+    public void Add(long begun) => Volatile.Write(ref _ticks, _ticks + Stopwatch.GetTimestamp() - begun);
+}
