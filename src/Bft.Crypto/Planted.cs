@@ -168,6 +168,7 @@ public static class Planted
         new("gateway-takes-over-at-once", "a run does not wait for the leases of older ones"),
         new("gateway-id-from-clock", "a run takes its id from the clock alone"),
         new("gateway-confirms-uncommitted", "a confirm or an answer does not wait for the commit that it needs"),
+        new("gateway-confirms-transient-route", "a message is confirmed before it is routed, although a crash would delete its exchange"),
         new("gateway-trusts-certificate", "a record counts when it is certified, and need not be read back"),
         new("gateway-skips-failed-record", "a change follows a record that may be missing"),
         new("gateway-reads-at-one-correct", "a run relies on what f + 1 witnesses hold"),

@@ -7,7 +7,7 @@ using Bft.Gateway.Amqp;
 namespace Bft.Sim.Gateways;
 
 /// <summary>The clients of one run. They publish, consume, declare and delete, and tell the ledger what they were told.</summary>
-/// <remarks>Messages pass through a transient exchange, which the next run deletes. So they are lost if that run misses them.</remarks>
+/// <remarks>Most messages pass through a transient exchange, which the next run deletes. So they are lost if that run misses them.</remarks>
 internal sealed class SimulatedClients
 {
     private const string Exchange = "in";
@@ -51,6 +51,11 @@ internal sealed class SimulatedClients
         {
             _stream ??= _run.Jobs.NewStream();
             _stream.Messages.Add(message);
+            int id = IdOf(message.Body.Span);
+            if (_host.IsSureToQueue(message) && _unrouted.Remove(id))
+            {
+                Answer(() => _run.Ledger.OnConfirmed(id));
+            }
         }
 
         while (_answers.TryPeek(out var next) && _gateway.Role.IsSafe(next.Fence))
@@ -109,8 +114,8 @@ internal sealed class SimulatedClients
             case >= 0 and < 10:
                 int id = _run.NextId();
                 _unrouted.Add(id);
-                _unsent.Enqueue(new Content(
-                    Exchange, "", BasicProperties.None, Encoding.ASCII.GetBytes(id.ToString(CultureInfo.InvariantCulture))));
+                byte[] body = Encoding.ASCII.GetBytes(id.ToString(CultureInfo.InvariantCulture));
+                _unsent.Enqueue(new Content(id % 4 == 0 ? "" : Exchange, Queue, BasicProperties.None, body));
                 break;
             case 10 or 11:
                 Declare(FormattableString.Invariant($"q{_run.NextId()}"));

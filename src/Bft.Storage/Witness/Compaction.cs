@@ -182,7 +182,7 @@ internal sealed class Compaction(BatchStore store, Journal journal)
         /// <summary>It is half empty and its records are small, as when each came in a block of its own.</summary>
         public bool IsPadded => IsHalfEmpty && 2 * Live.Bytes <= Live.Rows * BlockHeader.Alignment;
 
-        /// <summary>About how many bytes the disk reads to empty it, since it reads the gaps between small records too.</summary>
-        public long Work => Math.Min(Length, 8 * Live.Bytes);
+        /// <summary>About how many bytes the disk reads to empty it, since it reads at least a block for each record.</summary>
+        public long Work => Math.Min(Length, Live.Bytes + (Live.Rows * BlockHeader.Alignment));
     }
 }

@@ -17,6 +17,7 @@ public readonly record struct Scrubbed(long Bytes, long Segment, string? Fault =
 public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long after = 0) : IDisposable
 {
     private readonly Dictionary<long, long> _ends = []; // bound: the journal's segments
+    private readonly Queue<long> _listed = new(); // the same
     private BlockCursor? _cursor;
     private (long Segment, ulong Mark) _before;
     private string? _fault;
@@ -106,7 +107,18 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
             FindEnds();
         }
 
-        long local = disk.Segments().Find(segment => segment > Done && segment < journal.DurableSegment);
+        // Years of a trickle make tens of thousands of files, which are too many to list for each of them.
+        while (_listed.TryPeek(out long next) && (next <= Done || !journal.Holds(next) || journal.IsEvicted(next)))
+        {
+            _listed.Dequeue();
+        }
+
+        if (_listed.Count == 0)
+        {
+            disk.Segments().FindAll(segment => segment > Done && segment < journal.DurableSegment).ForEach(_listed.Enqueue);
+        }
+
+        long local = _listed.FirstOrDefault();
         long evicted = journal.Tier?.Evicted.FirstOrDefault(segment => segment > Done && IsObjectDue(segment)) ?? 0;
         return evicted > 0 && (local == 0 || evicted < local) ? evicted : local;
     }

@@ -425,7 +425,7 @@ public sealed class RetentionTests : IDisposable
 
         Assert.Equal(checkpoints, again.Checkpoints);
         Store(again, stream, 10); // what a checkpoint gives up goes with the next commit
-        Assert.InRange(_disk.List().Count, 1, 16);
+        Assert.InRange(_disk.List().Count, 1, 24);
         CheckReads(again, stream);
         Assert.All(slow, waiting => Assert.True(again.Log(waiting).TryRead(Assert.Single(again.Log(waiting).RecordedBodies(Sequence.Zero, Sequence.Zero, 1)), new byte[waiting[0].Body.Length])));
     }

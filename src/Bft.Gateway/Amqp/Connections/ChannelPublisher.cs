@@ -142,6 +142,11 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
             | (Confirms || channel.Transaction is not null ? PublishMarks.Confirmed : PublishMarks.None);
         OutgoingMessage message =
             new(channel, client.Broker.Mapping.ToPublication(client.Feed.Topic, sent, marks), isMandatory ? sent : null);
+        if (Confirms && client.Tracker.IsAllConfirmed && !message.IsLarge)
+        {
+            message.Address = client.Broker.Mapping.AsDelivered(new Content(exchange, key, properties, default));
+        }
+
         channel.Transaction?.Add(message);
         return channel.Transaction is null ? SubmitAsync(message) : ValueTask.CompletedTask;
     }

@@ -24,6 +24,12 @@ internal sealed class OutgoingMessage(AmqpChannel channel, Publication publicati
     /// <summary>When this is safe, the next run finds the message and the declarations by which it was routed.</summary>
     public Fence Fence { get; set; }
 
+    /// <summary>What it is routed by. It is kept until the certificate, and only if its client may be waiting for this confirm alone.</summary>
+    public Content? Address { get; set; }
+
+    /// <summary>Whether it was confirmed before it was routed.</summary>
+    public bool IsConfirmed { get; set; }
+
     /// <summary>Whether a full queue has rejected it.</summary>
     public bool IsRejected { get; set; }
 

@@ -5,7 +5,7 @@ namespace Bft.Gateway.Amqp;
 /// <summary>Follows one connection's messages, and confirms each when a crash can no longer lose it.</summary>
 /// <remarks>
 /// G3: that is when it is certified and routed, and a fence after the routing is safe. The next run then finds it in a saved
-/// queue, or routes it again in the same way.
+/// queue, or routes it again in the same way. A lone message that is sure to be queued does not wait for its routing.
 /// </remarks>
 #pragma warning disable CA1001 // DrainAsync disposes the token source.
 internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
@@ -22,6 +22,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     private CancellationTokenSource? _publishing;
     private PublishPipeline<OutgoingMessage>? _pipeline;
     private int _unsettled;
+    private int _confirmedEarly; // of the unsettled, which they lead
     private int _uncertifiedLarge; // under the lock
     private long _certifiedBytes;
     private long _progressAt;
@@ -31,6 +32,9 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     private volatile bool _hasFailed;
 
     public bool IsBlocked => _isBlocked;
+
+    /// <summary>Only the connection's reader asks, and a stale answer costs it nothing but time.</summary>
+    public bool IsAllConfirmed => Volatile.Read(ref _unsettled) <= Volatile.Read(ref _confirmedEarly);
 
     private Hub Hub => client.Hub;
 
@@ -86,6 +90,12 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         for (int run = 0; _routed.TryPeek(out OutgoingMessage? next) && IsSafe(next); settled++)
         {
             CountCertified(-_routed.Dequeue().Bytes);
+            if (next.IsConfirmed)
+            {
+                _confirmedEarly--;
+                continue;
+            }
+
             run++;
             if (!(_routed.TryPeek(out OutgoingMessage? after) && IsSafe(after)
                 && after.Channel == next.Channel && after.IsRejected == next.IsRejected))
@@ -182,9 +192,25 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
             _progressAt = Hub.Time.MonotonicMs;
             client.Feed.Trackers.Add(this);
             client.State.Settlements.OnCertified();
+            TryConfirmEarly(message);
         }
 
         client.Feed.OnWork();
+    }
+
+    private void TryConfirmEarly(OutgoingMessage message)
+    {
+        Content? address = message.Address;
+        message.Address = null;
+        if (address is not null && _confirmedEarly == _certified.Count + _routed.Count - 1
+            && message.Item.Certified?.Result is { } batch && !client.Feed.HasRouted(batch, message.Item.Index)
+            && client.Host.IsSureToQueue(address) && Role.IsSafe(Role.Mark(Hub.Time.Moment)))
+        {
+            client.Feed.OnConfirmedEarly(batch, message.Item.Index);
+            message.IsConfirmed = true;
+            _confirmedEarly++;
+            Confirm(message, isMultiple: false);
+        }
     }
 
     private void OnFailed(Exception error)
@@ -208,7 +234,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
 
         // A binding may have gone while the message was being certified.
         Routing routing = client.Feed.TakeOutcome(batch, message.Item.Index);
-        if (routing == Routing.Unroutable && !message.Channel.IsClosed)
+        if (routing == Routing.Unroutable && !message.Channel.IsClosed && !message.IsConfirmed)
         {
             message.Return(client.Outbox);
         }

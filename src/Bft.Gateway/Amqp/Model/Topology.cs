@@ -129,8 +129,10 @@ internal sealed class Topology
         DeleteAll([], [.. Exchanges.Where(exchange => !exchange.Settings.IsDurable)], deletesUnused: false);
 
     /// <summary>Adds each queue that a message reaches from an exchange, once.</summary>
-    public void Route(Exchange start, Content content, List<MessageQueue> queues)
+    /// <returns>Whether it has passed only durable exchanges.</returns>
+    public bool Route(Exchange start, Content content, List<MessageQueue> queues)
     {
+        bool isDurable = true;
         _routings++;
         Reach(start, queues);
         while (_unvisited.TryDequeue(out Exchange? exchange))
@@ -140,6 +142,7 @@ internal sealed class Topology
                 Reach(FindQueue(copy < 0 ? content.RoutingKey : content.Copies[copy]), queues);
             }
 
+            isDurable &= exchange.Settings.IsDurable;
             exchange.Match(content, _matched);
             _host.Scheduler.Effort += exchange.Settings.Type == ExchangeType.Headers ? exchange.Outgoing.Count : _matched.Count;
 
@@ -156,6 +159,8 @@ internal sealed class Topology
 
             _matched.Clear();
         }
+
+        return isDurable;
     }
 
     private void Reach(Declaration? destination, List<MessageQueue> queues)

@@ -134,13 +134,20 @@ internal sealed class VirtualHost
     /// <summary>Tells whether a message would reach a queue now.</summary>
     public bool Reaches(Content content)
     {
-        _targets.Clear();
-        if (Topology.FindExchange(content.Exchange) is { Settings.IsInternal: false } exchange)
-        {
-            Topology.Route(exchange, content, _targets);
-        }
-
+        FindTargets(content);
         return _targets.Count > 0;
+    }
+
+    /// <summary>G3: tells whether a certified message may be confirmed before it is routed, because only one outcome is possible.</summary>
+    /// <remarks>After a crash it may arrive only when the recovery is over, and that deletes the transient exchanges.</remarks>
+    public bool IsSureToQueue(Content content)
+    {
+        bool isDurable = FindTargets(content);
+#if PLANTED
+        isDurable |= Crypto.Planted.Is("gateway-confirms-transient-route");
+#endif
+        return _targets.Count > 0 && !IsRecovering && !Room.IsNearlyFull
+            && _targets.TrueForAll(queue => queue.Settings is { LengthMax: null, BytesMax: null } && (isDurable || !queue.IsSaved));
     }
 
     /// <summary>Tells whether a run that crashed had the message, and may have passed it on.</summary>
@@ -177,6 +184,13 @@ internal sealed class VirtualHost
         }
 
         Saved.Mark(Saved.HasPosition, isClean: !(HasCrashed && IsRecovering));
+    }
+
+    /// <inheritdoc cref="Topology.Route" path="/returns"/>
+    private bool FindTargets(Content content)
+    {
+        _targets.Clear();
+        return Topology.FindExchange(content.Exchange) is { Settings.IsInternal: false } exchange && Topology.Route(exchange, content, _targets);
     }
 
     public void Schedule(MessageQueue queue) => Scheduler.Schedule(queue);
