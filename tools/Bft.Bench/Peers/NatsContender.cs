@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
@@ -11,8 +10,8 @@ using NATS.Client.JetStream.Models;
 namespace Bft.Bench.Peers;
 
 /// <summary>
-/// NATS JetStream through NATS.Net: a stream with three replicas in files, a publisher that checks every
-/// acknowledgement, and a push consumer with flow control.
+/// NATS JetStream: a stream with three replicas in files, a publisher that checks every acknowledgement, and a push
+/// consumer with flow control. NATS.Net sets them up, and bare clients carry the messages.
 /// </summary>
 /// <remarks>The publisher and the consumer connect to their leaders, which is the shortest path that NATS has.</remarks>
 internal sealed class NatsContender : TalliedContender
@@ -22,34 +21,41 @@ internal sealed class NatsContender : TalliedContender
     private const string Deliveries = "bench.out";
     private const string Acks = "bench.ack";
     private const int Replicas = 3;
-    private const int FlowControlStatus = 100;
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
 
-    private readonly NatsServers _servers;
-    private readonly List<NatsConnection> _connections = [];
-    private readonly List<NatsReceiver> _receivers = []; // A connection holds its subscriptions only weakly.
-    private NatsConnection? _publisher;
-    private NatsConnection? _consumer;
+    private static readonly byte[] SubjectBytes = Encoding.ASCII.GetBytes(Subject);
+    private static readonly byte[] OwnAck = Encoding.ASCII.GetBytes($"{Acks}.one");
 
-    private NatsContender(NatsServers servers, Payloads payloads)
-        : base(payloads) => _servers = servers;
+    private readonly NatsServers _servers;
+    private readonly bool _isFast;
+    private readonly BareNatsClient _publisher;
+    private readonly BareNatsClient _consumer;
+    private volatile FastIngest? _batch;
+    private bool _isInBatch;
+    private volatile bool _isDisposed;
+
+    private NatsContender(NatsServers servers, Payloads payloads, bool isFast)
+        : base(payloads)
+    {
+        _servers = servers;
+        _isFast = isFast;
+        _publisher = new BareNatsClient { OnMessage = OnReply, OnEnded = Fail };
+        _consumer = new BareNatsClient { OnMessage = OnDelivery, OnEnded = Fail };
+    }
 
     public override IReadOnlyCollection<int> Servers => [.. _servers.Ids];
 
-    public static async Task<IContender> StartAsync(bool isFlushed, Payloads payloads, CancellationToken cancellationToken, bool hasTls = false) =>
-        await OpenedAsync(new NatsContender(await NatsServers.StartAsync(isFlushed, hasTls, cancellationToken), payloads), cancellationToken);
+    public static async Task<IContender> StartAsync(
+        bool isFlushed, Payloads payloads, CancellationToken cancellationToken, bool hasTls = false, bool isFast = false) =>
+        await OpenedAsync(new NatsContender(await NatsServers.StartAsync(isFlushed, hasTls, cancellationToken), payloads, isFast), cancellationToken);
 
     public override async ValueTask DisposeAsync()
     {
-        try
-        {
-            await Task.WhenAll(_connections.Select(connection => connection.DisposeAsync().AsTask()));
-        }
-        finally
-        {
-            await _servers.DisposeAsync();
-        }
+        _isDisposed = true;
+        _publisher.Dispose();
+        _consumer.Dispose();
+        await _servers.DisposeAsync();
     }
 
     /// <summary>Checks an acknowledgement such as <c>{"stream":"bench","seq":7}</c>.</summary>
@@ -73,7 +79,14 @@ internal sealed class NatsContender : TalliedContender
 
     protected override async Task OpenAsync(CancellationToken cancellationToken)
     {
-        NatsJSContext jetStream = new(await ConnectAsync(_servers.AnyPort));
+        await using NatsConnection admin = new(new NatsOpts
+        {
+            Url = string.Create(CultureInfo.InvariantCulture, $"nats://127.0.0.1:{_servers.AnyPort}"),
+            ConnectTimeout = StartTimeout,
+            CommandTimeout = StartTimeout,
+            TlsOpts = _servers.CertificateFile is { } file ? new NatsTlsOpts { Mode = TlsMode.Require, CaFile = file } : NatsTlsOpts.Default,
+        });
+        NatsJSContext jetStream = new(admin);
         string leader = await CreateStreamAsync(jetStream, cancellationToken);
         ConsumerConfig config = new()
         {
@@ -87,32 +100,44 @@ internal sealed class NatsContender : TalliedContender
         };
         INatsJSConsumer consumer = await jetStream.CreateOrUpdateConsumerAsync(Stream, config, cancellationToken);
 
-        _consumer = await ConnectAsync(_servers.PortOf(consumer.Info.Cluster?.Leader ?? leader));
-        await SubscribeAsync(_consumer, Deliveries, OnDelivery, cancellationToken);
-        _publisher = await ConnectAsync(_servers.PortOf(leader));
-        await SubscribeAsync(
-            _publisher,
-            Acks,
-            (_, _, ack) =>
-            {
-                OnAck(Tally, ack);
-                return ValueTask.CompletedTask;
-            },
-            cancellationToken);
+        int consumerPort = _servers.PortOf(consumer.Info.Cluster?.Leader ?? leader);
+        await _consumer.OpenAsync(consumerPort, _servers.CertificateFile, Deliveries, cancellationToken);
+        await _publisher.OpenAsync(_servers.PortOf(leader), _servers.CertificateFile, $"{Acks}.>", cancellationToken);
     }
 
-    /// <summary>Publishes with a reply subject, because JetStream's own method allocates a request for each message.</summary>
-    protected override ValueTask PublishAsync(long number) =>
-        _publisher!.PublishAsync(Subject, Payload, replyTo: Acks, serializer: NatsRawSerializer<byte[]>.Default);
+    protected override ValueTask PublishAsync(long number)
+    {
+        _batch = _isInBatch ? _batch : null;
+        _publisher.Publish(SubjectBytes, _batch is { } batch ? batch.Next() : OwnAck, Payload);
+        return ValueTask.CompletedTask;
+    }
+
+    protected override void OnBegin(int window)
+    {
+        _isInBatch = _isFast;
+        _batch = _isFast ? new FastIngest(Acks, Sent, window) : null;
+    }
+
+    protected override void OnEnd()
+    {
+        _isInBatch = false;
+        if (_batch is { IsEmpty: false } batch)
+        {
+            _publisher.Publish(SubjectBytes, batch.End(), []);
+        }
+    }
+
+    protected override void Flush() => _publisher.Flush();
 
     /// <summary>Retries until the servers have elected a leader and all replicas are current. Returns the leader's name.</summary>
-    private static async Task<string> CreateStreamAsync(NatsJSContext jetStream, CancellationToken cancellationToken)
+    private async Task<string> CreateStreamAsync(NatsJSContext jetStream, CancellationToken cancellationToken)
     {
         StreamConfig config = new(Stream, [Subject])
         {
             Storage = StreamConfigStorage.File,
             NumReplicas = Replicas,
             MaxBytes = BenchCluster.RetainBytes,
+            AllowBatchPublish = _isFast,
         };
         INatsJSStream? stream = null;
         string problem = "Its replicas did not catch up.";
@@ -139,53 +164,57 @@ internal sealed class NatsContender : TalliedContender
         throw new PeerFailedException($"The JetStream stream was not ready after {StartTimeout.TotalSeconds:0} s. {problem}");
     }
 
-    private async Task<NatsConnection> ConnectAsync(int port)
+    private void OnReply(ReadOnlySpan<byte> replyTo, ReadOnlySpan<byte> headers, ReadOnlySpan<byte> reply)
     {
-        NatsConnection connection = new(new NatsOpts
+        if (_batch is not { } batch)
         {
-            Url = string.Create(CultureInfo.InvariantCulture, $"nats://127.0.0.1:{port}"),
-            ConnectTimeout = StartTimeout,
-            CommandTimeout = StartTimeout,
-            TlsOpts = _servers.CertificateFile is { } file ? new NatsTlsOpts { Mode = TlsMode.Require, CaFile = file } : NatsTlsOpts.Default,
-        });
-        _connections.Add(connection);
-        await connection.ConnectAsync();
-        return connection;
+            OnAck(Tally, reply);
+        }
+        else if (batch.AckedBy(reply) is { } count)
+        {
+            Tally.OnAcked(count);
+        }
+        else
+        {
+            Fail($"JetStream ended the fast ingest. It answered '{Encoding.UTF8.GetString(headers)}{Encoding.UTF8.GetString(reply)}'.");
+        }
     }
 
-    private async Task SubscribeAsync(NatsConnection connection, string subject, NatsHandler handler, CancellationToken cancellationToken)
+    private void OnDelivery(ReadOnlySpan<byte> replyTo, ReadOnlySpan<byte> headers, ReadOnlySpan<byte> payload)
     {
-        // NATS.Net would reconnect, but the messages that were in flight are lost to the measurement.
-        connection.ConnectionDisconnected += (_, _) => Fail("The NATS server closed the connection.");
-        connection.ServerError += (_, error) => Fail($"The NATS server reported an error: {error.Error}");
-        _receivers.Add(new NatsReceiver(connection, subject, handler));
-        await connection.AddSubAsync(_receivers[^1], cancellationToken);
-        await connection.PingAsync(cancellationToken);
-    }
-
-    private ValueTask OnDelivery(string? replyTo, ReadOnlySequence<byte>? headerBytes, ReadOnlySpan<byte> payload)
-    {
-        if (headerBytes is not { } bytes)
+        if (headers.IsEmpty)
         {
             Tally.OnDelivered(payload);
-            return ValueTask.CompletedTask;
+            return;
         }
 
-        NatsHeaders headers = [];
-        if (!_consumer!.HeaderParser.ParseHeaders(new SequenceReader<byte>(bytes), headers) || headers.Code != FlowControlStatus)
+        if (!headers.StartsWith("NATS/1.0 100"u8))
         {
-            return Fail($"The JetStream consumer stopped: {Encoding.UTF8.GetString(bytes).Trim()}");
+            Fail($"The JetStream consumer stopped: {Encoding.UTF8.GetString(headers).Trim()}");
+            return;
         }
 
         // The server sends more once its flow control request is answered. If it is still waiting when a heartbeat is
         // due, the heartbeat repeats the subject to answer.
-        string? subject = replyTo ?? headers["Nats-Consumer-Stalled"];
-        return subject is null ? ValueTask.CompletedTask : _consumer.PublishAsync(subject);
+        ReadOnlySpan<byte> stalled = "Nats-Consumer-Stalled: "u8;
+        if (replyTo.IsEmpty && headers.IndexOf(stalled) is >= 0 and int at)
+        {
+            replyTo = headers[(at + stalled.Length)..];
+            replyTo = replyTo[..replyTo.IndexOf((byte)'\r')];
+        }
+
+        if (!replyTo.IsEmpty)
+        {
+            _consumer.Publish(replyTo, [], []);
+            _consumer.Flush();
+        }
     }
 
-    private ValueTask Fail(string problem)
+    private void Fail(string problem)
     {
-        Tally.Fail(new PeerFailedException(problem));
-        return ValueTask.CompletedTask;
+        if (!_isDisposed)
+        {
+            Tally.Fail(new PeerFailedException(problem));
+        }
     }
 }

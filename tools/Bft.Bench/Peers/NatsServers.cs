@@ -57,6 +57,11 @@ internal sealed class NatsServers : IAsyncDisposable
     /// <summary>What it calls itself.</summary>
     public static Task<string> VersionAsync(CancellationToken cancellationToken) => SaidAsync(["--version"], cancellationToken);
 
+    /// <summary>Whether a version, as it calls itself, has fast ingest.</summary>
+    public static bool HasFastIngest(string version) =>
+        Version.TryParse(version[(version.LastIndexOf(" v", StringComparison.Ordinal) + 2)..].Split('-')[0], out Version? number)
+        && number >= new Version(2, 14);
+
     /// <summary>Whether this version can be told to flush before it acks.</summary>
     public static async Task<bool> CanFlushAsync(CancellationToken cancellationToken)
     {

@@ -23,11 +23,18 @@ internal sealed record Peer(string Name, string Id, bool MayFail, Func<Payloads,
         else
         {
             bool canFlush = await NatsServers.CanFlushAsync(cancellationToken);
-            output.Noted($"nats is {await NatsServers.VersionAsync(cancellationToken)}: JetStream, a stream of 3 replicas in files on 3 servers, no TLS. It acknowledges a message when a majority has it, and flushes later. "
+            string version = await NatsServers.VersionAsync(cancellationToken);
+            output.Noted($"nats is {version}: JetStream, a stream of 3 replicas in files on 3 servers, no TLS. It acknowledges a message when a majority has it, and flushes later. "
                 + "nats-tls is the same with TLS on all connections. "
                 + (canFlush ? "nats-flushed is the same with sync_interval: always." : "This version cannot flush before it acknowledges, because it does not support sync_interval: always."));
             found.Add(new Peer("nats", "Nats", MayFail: true, (payloads, token) => NatsContender.StartAsync(isFlushed: false, payloads, token)));
             found.Add(new Peer("nats-tls", "NatsTls", MayFail: true, (payloads, token) => NatsContender.StartAsync(isFlushed: false, payloads, token, hasTls: true)));
+            if (NatsServers.HasFastIngest(version))
+            {
+                output.Noted("nats-fast is nats with fast ingest, in which one acknowledgement counts for up to a quarter of the window.");
+                found.Add(new Peer("nats-fast", "NatsFast", MayFail: true, (payloads, token) => NatsContender.StartAsync(isFlushed: false, payloads, token, isFast: true)));
+            }
+
             if (canFlush)
             {
                 found.Add(new Peer("nats-flushed", "NatsFlushed", MayFail: true, (payloads, token) => NatsContender.StartAsync(isFlushed: true, payloads, token)));

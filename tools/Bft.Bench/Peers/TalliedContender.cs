@@ -32,6 +32,7 @@ internal abstract class TalliedContender(Payloads payloads) : IContender
         () =>
         {
             window = Math.Min(window, WindowMax);
+            OnBegin(window);
             while (!cancellationToken.IsCancellationRequested && !Failed.IsCompleted)
             {
                 if (Tally.HasRoom(window))
@@ -45,6 +46,7 @@ internal abstract class TalliedContender(Payloads payloads) : IContender
                 }
             }
 
+            OnEnd();
             Flush();
         },
         CancellationToken.None,
@@ -79,6 +81,16 @@ internal abstract class TalliedContender(Payloads payloads) : IContender
 
     /// <summary>Hands <see cref="Payload"/> to the system.</summary>
     protected abstract ValueTask PublishAsync(long number);
+
+    /// <summary>A run with this window begins. All earlier messages are acknowledged.</summary>
+    protected virtual void OnBegin(int window)
+    {
+    }
+
+    /// <summary>The run has sent its last message.</summary>
+    protected virtual void OnEnd()
+    {
+    }
 
     /// <summary>Sends what the client has kept back.</summary>
     protected virtual void Flush()
