@@ -83,7 +83,7 @@ sharing:
 # Connection limits. These are the defaults. A change takes effect when the witness restarts.
 edge:
   connectionsMax: 512           # authenticated connections
-  connectionsPerAddressMax: 384 # from one IPv4 address or IPv6 /64 network
+  connectionsPerAddressMax: 480 # from one IPv4 address or IPv6 /64 network
   strangersMax: 128             # unauthenticated connections, in addition to connectionsMax
-  perKeyMax: 128                # connections, and calls, per key; each publisher or subscription is one call
+  # perKeyMax: 1024             # connections, and calls, per key; by default 448 connections, and at least 128 calls
   unreadBytesMax: 192MiB        # request bytes received but not yet processed

@@ -107,8 +107,8 @@ public sealed record NodeLimits
     /// <summary>D8: the uncertified slots that several organisations share. A witness derives it from its heap.</summary>
     internal int SharedUncertifiedSlotsMax { get; init; } = int.MaxValue;
 
-    /// <summary>W11: K, the most live incarnations of one publisher in one topic. <value>Default 512, as a key has fewer connections to a witness and each replica of a worker takes one stream; at least 2.</value></summary>
-    public int LiveIncarnationsMax { get; init; } = 512;
+    /// <summary>W11: K, the most live incarnations of one publisher in one topic. <value>Default 2,048, as a key has at most so many calls at a witness and each publisher takes one; at least 2.</value></summary>
+    public int LiveIncarnationsMax { get; init; } = 2048;
 
     /// <summary>
     /// W11: the number of retired incarnations without a certificate that releases before 0.3.0 kept for each publisher and topic.

@@ -216,7 +216,7 @@ public sealed class ClusterFileTests
     [InlineData("topics:", "edge:\n  connectionsMax: 100000\ntopics:", "from 16 to 65536")]
     [InlineData("topics:", "edge:\n  connectionsMax: 100\n  connectionsPerAddressMax: 101\ntopics:", "from 1 to 100")]
     [InlineData("topics:", "edge:\n  strangersMax: 513\ntopics:", "from 1 to 512")]
-    [InlineData("topics:", "edge:\n  perKeyMax: 1\ntopics:", "from 2 to 1024")]
+    [InlineData("topics:", "edge:\n  perKeyMax: 1\ntopics:", "from 2 to 16384")]
     [InlineData("topics:", "edge:\n  unreadBytesMax: 1000\ntopics:", "at least 33554432")]
     [InlineData("cluster: \"demo\"", "cluster: \"demo\"\ncluster: \"demo\"", "'cluster' appears twice")]
     [InlineData("  windowSlots: 256", "\twindowSlots: 256", "indented with a tab")]

@@ -75,7 +75,7 @@ public static class NodeHost
             "bft-witness", $"witness-{identity.Index}", instruments.Meter, isScraped: options.Metrics is not null, options.OtlpEndpoint,
             log.TelemetryFailed);
         using NodeLifetime lifetime = new(log) { OnCallFailed = instruments.OnCallFailed };
-        BatchStore store = new();
+        BatchStore store = new() { Pages = new PageCache(Math.Min(PageCache.BytesByDefault, options.IndexBytesMax / 4)) };
         StorageShares shares = new(store);
         Ballast ballast = new(FileDisk.At(options.DataDirectory), log, lifetime.Stopping);
         DiskSpace space = new(options.DiskSize ?? ballast.Measure, () => identity.Cluster, log) { IsTiered = options.TieringFile is not null };

@@ -54,7 +54,7 @@ internal sealed class IncarnationList(NodeLimits limits, SteadyClock clock)
     public void OnAck(StreamWitness stream)
     {
         stream.LastAckedAt = clock.Elapsed;
-        int place = Array.IndexOf(_live, stream);
+        int place = Array.LastIndexOf(_live, stream); // The busy ones are at the end of a list that may be long.
         _live.AsSpan(place + 1).CopyTo(_live.AsSpan(place));
         _live[^1] = stream;
     }
@@ -92,14 +92,15 @@ internal sealed class IncarnationList(NodeLimits limits, SteadyClock clock)
     {
         foreach (StreamWitness listed in _live)
         {
-            Remove(listed);
+            listed.ListedIn = null;
         }
 
         HighestRetired = record.HighestRetired;
-        foreach (StreamWitness live in record.Live.Select(streamOf).OfType<StreamWitness>())
+        _live = [.. record.Live.Select(streamOf).OfType<StreamWitness>()];
+        foreach (StreamWitness live in _live)
         {
-            Add(live);
-            OnAck(live);
+            live.ListedIn = this;
+            live.LastAckedAt = clock.Elapsed;
         }
 
         // Earlier releases listed the retired streams without a certificate, and forgot the oldest once that list was full.

@@ -27,8 +27,8 @@ public sealed class EdgeLimitsTests
     {
         Assert.Equal(EdgeLimits.Default, EdgeLimits.Default.With(new EdgePolicy { ConnectionsMax = EdgePolicy.ConnectionsByDefault }));
         EdgeLimits raised = EdgeLimits.Default.With(new EdgePolicy { ConnectionsMax = 4096 });
-        Assert.Equal((4096, 3072, 1024), (raised.ConnectionsMax, raised.ConnectionsPerAddressMax, raised.StrangersMax));
-        Assert.Equal((16_384, 4096, 2048), (raised.CallsMax, raised.PendingCallsMax, raised.PendingCallsPerAddressMax));
+        Assert.Equal((4096, 3840, 1024), (raised.ConnectionsMax, raised.ConnectionsPerAddressMax, raised.StrangersMax));
+        Assert.Equal((32_768, 4096, 2048), (raised.CallsMax, raised.PendingCallsMax, raised.PendingCallsPerAddressMax));
     }
 
     [Fact]
@@ -41,6 +41,7 @@ public sealed class EdgeLimitsTests
             StrangersMax = 9,
             ConnectionsPerIdentityMax = 100,
             SessionsPerIdentityMax = 100,
+            SessionsAssured = 100,
             UnreadBytesMax = 64 << 20,
         };
         Assert.Equal(expected, EdgeLimits.Default.With(said));

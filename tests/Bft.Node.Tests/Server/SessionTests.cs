@@ -130,6 +130,31 @@ public sealed class SessionTests : IAsyncLifetime, IAsyncDisposable
         }
     }
 
+    [Fact]
+    public async Task A_key_with_many_calls_leaves_half_of_all_to_the_keys_with_few()
+    {
+        await _cluster.StopAsync(0);
+        await _cluster.StartAsync(0, options => options with { Edge = options.Edge with { CallsMax = 24, SessionsAssured = 2 } });
+        using TestConnection connection = new(_cluster, 0);
+        List<IDisposable> calls = [];
+
+        RpcException refused = await Assert.ThrowsAsync<RpcException>(async () =>
+        {
+            while (true)
+            {
+                calls.Add(await connection.PublishAsync(_cluster.Publisher));
+            }
+        });
+
+        // The peers have up to three of the twelve.
+        Assert.InRange(calls.Count, 9, 12);
+        Assert.Contains("perKeyMax", refused.Status.Detail, StringComparison.Ordinal);
+        using TestConnection other = new(_cluster, 0);
+        calls.Add(await other.PublishAsync(_cluster.Reader));
+        calls.Add(await other.PublishAsync(_cluster.Reader));
+        calls.ForEach(call => call.Dispose());
+    }
+
     /// <summary>An application that opens more publishers than a key may have would be shut out with all of them, for longer and longer.</summary>
     [Fact]
     public async Task To_ask_for_a_place_again_and_again_is_no_offence()

@@ -58,7 +58,7 @@ internal sealed class StorageView(Session session)
         Table table = NewTable("each witness's machine", "needs");
         table.AddRow("disk, newest segments and index", Bytes(storage.DiskBytes));
         table.AddRow($"disk, store down for {Time(storage.Tiering.Outage)}", Bytes(storage.OutageDiskBytes));
-        table.AddRow("memory for the index", Bytes(storage.IndexBytes));
+        table.AddRow("memory for the index", Bytes(storage.IndexMemoryBytes));
         _output.Show(table);
     }
 
@@ -71,7 +71,7 @@ internal sealed class StorageView(Session session)
         }
 
         session.Say($"The index is that of {Text(storage.BatchesPerSecond)} batches/s. Fewer, larger batches need less.");
-        session.Say($"Without retainHistoryAge, it keeps growing by {Bytes(storage.IndexBytesPerMonth)} in 30 days.");
+        session.Say($"Without retainHistoryAge, each of its two copies on the disk keeps growing by {Bytes(storage.IndexBytesPerMonth)} in 30 days.");
         session.Say(storage.Tiering.IsScrubbed
             ? $"The scrub reads every object once in 30 days, which is {Bytes(storage.ScrubBytesPerSecond)}/s."
             : "The scrub is off, so damage to an object is found only when it is read.");
@@ -113,7 +113,7 @@ internal sealed class StorageView(Session session)
         ("segmentBytes", storage.SegmentBytes),
         ("objects", storage.Objects),
         ("batchesPerSecond", storage.BatchesPerSecond),
-        ("indexMemoryBytes", storage.IndexBytes),
+        ("indexMemoryBytes", storage.IndexMemoryBytes),
         ("indexBytesPerMonth", storage.IndexBytesPerMonth),
         ("diskBytes", storage.DiskBytes),
         ("outageSeconds", storage.Tiering.Outage.TotalSeconds),

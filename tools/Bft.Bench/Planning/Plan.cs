@@ -9,6 +9,9 @@ public sealed class Plan
 {
     private const double SecondsPerDay = 86_400;
 
+    /// <summary>The statement and the certificate of a batch, with four witnesses.</summary>
+    private const double CompactedBytesPerBatch = 700;
+
     private Plan(StageCosts costs, Deployment deployment, double? rate)
     {
         (Deployment, Full) = (deployment, new BatchTimes(costs, deployment, deployment.FullMessages));
@@ -29,6 +32,10 @@ public sealed class Plan
         PublisherEgress = BatchesPerSecond * count * copy / deployment.Publishers;
         WitnessEgress = BatchesPerSecond * (((double)deployment.Receivers / count * copy) + (count * costs.WireBytesPerPair));
         WitnessDisk = BatchesPerSecond * ((Times.Bytes * costs.DiskBytesPerByte) + costs.DiskBytesPerBatch);
+
+        // A witness compacts the batches that fill less than half of their pages.
+        double compacted = BatchesPerSecond * ((Times.Bytes * costs.DiskBytesPerByte) + CompactedBytesPerBatch);
+        WitnessGrowth = 2 * compacted <= WitnessDisk ? compacted : WitnessDisk;
     }
 
     public Deployment Deployment { get; }
@@ -79,8 +86,11 @@ public sealed class Plan
     /// <summary>Of each witness. Unit: bytes per second.</summary>
     public double WitnessDisk { get; }
 
+    /// <summary>What stays of that after compaction. Unit: bytes per second.</summary>
+    public double WitnessGrowth { get; }
+
     /// <summary>On each witness's disk in the end, if anything is ever cut. Unit: bytes.</summary>
-    public double? KeptBytes => (Deployment.RetainBytes, WitnessDisk * Deployment.RetainAge?.TotalSeconds) switch
+    public double? KeptBytes => (Deployment.RetainBytes, WitnessGrowth * Deployment.RetainAge?.TotalSeconds) switch
     {
         ({ } bytes, { } aged) => Math.Min(bytes, aged),
         ({ } bytes, null) => bytes,

@@ -20,6 +20,10 @@ public sealed record StoragePlan(
     private const double IndexBytesPerBatch = 20;
     private const double IndexBytesPerCertificate = 32;
     private const int IndexCopiesOnDisk = 2;
+    private const double PageCacheBytes = 32 << 20;
+
+    /// <summary>Two pages hold 512 batches, and take about 320 bytes while they are not in the cache.</summary>
+    private const double IndexBytesPerByteOfMemory = 512 * (IndexBytesPerBatch + IndexBytesPerCertificate) / 320;
 
     /// <summary>The size of a segment, and so of an object.</summary>
     public double SegmentBytes => Math.Min(SegmentBytesMax, Tiering.LocalBytes / LocalSegmentsMin);
@@ -33,8 +37,11 @@ public sealed record StoragePlan(
     /// <summary>The rate at which the scrub must read to finish in a month.</summary>
     public double ScrubBytesPerSecond => ScrubBytes / Plan.PerMonth(1);
 
-    /// <summary>The memory that the index of the kept batches takes.</summary>
+    /// <summary>One copy of the index of the kept batches.</summary>
     public double IndexBytes => IndexBytesPerSecond * KeptBytes / BytesPerSecond;
+
+    /// <summary>The cache of the index's pages, and what names each page.</summary>
+    public double IndexMemoryBytes => Math.Min(IndexBytes, PageCacheBytes) + (IndexBytes / IndexBytesPerByteOfMemory);
 
     /// <summary>The index grows by this much for as long as the witness keeps the headers of old batches.</summary>
     public double IndexBytesPerMonth => Plan.PerMonth(IndexBytesPerSecond);
@@ -78,6 +85,6 @@ public sealed record StoragePlan(
     {
         ArgumentNullException.ThrowIfNull(plan);
         double kept = plan.KeptBytes ?? throw new ArgumentException("The plan has no retention.", nameof(plan));
-        return new StoragePlan(tiering, plan.Deployment.Witnesses.Count, plan.WitnessDisk, plan.BatchesPerSecond, kept);
+        return new StoragePlan(tiering, plan.Deployment.Witnesses.Count, plan.WitnessGrowth, plan.BatchesPerSecond, kept);
     }
 }

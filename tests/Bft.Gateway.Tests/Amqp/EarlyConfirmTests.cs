@@ -1,0 +1,62 @@
+using Bft.Amqp.Tests.Support;
+using static Bft.Gateway.Tests.Amqp.AmqpSteps;
+
+namespace Bft.Gateway.Tests.Amqp;
+
+/// <summary>G3: a lone message is confirmed with its certificate, and no client can tell that it was not routed yet.</summary>
+public sealed class EarlyConfirmTests
+{
+    [Fact]
+    public async Task G3_another_connection_finds_counts_and_purges_what_was_confirmed_and_a_later_binding_gets_none_of_it()
+    {
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
+        await using LocalGateway gateway = new(witnesses, "gw", options => options.WithAmqp("jobs"));
+        await gateway.StartAsync();
+        using RawAmqp sender = await gateway.OpenAmqpAsync(), other = await gateway.OpenAmqpAsync();
+        await other.DeclareAsync("q");
+        await other.BindAsync("q", "amq.fanout", "");
+        for (int round = 0; round < 10; round++)
+        {
+            await sender.ConfirmAsync(Publish("amq.fanout", "", "taken"));
+            await other.SendAsync(1, new Command("basic.get", ("queue", "q"), ("no-ack", true)));
+            Assert.Equal("taken", (await other.ExpectAsync(1, "basic.get-ok")).Text());
+
+            await sender.ConfirmAsync(Publish("amq.fanout", "", "purged"));
+            Assert.Equal(1, (await other.CallAsync(1, new Command("queue.purge", ("queue", "q")))).Arguments.Number("message-count"));
+        }
+
+        await other.DeclareAsync("late");
+        await sender.ConfirmAsync(Publish("amq.fanout", "", "before the binding"));
+        await other.BindAsync("late", "amq.fanout", "");
+        Assert.Equal((1, 0), (await other.DeclareAsync("q"), await other.DeclareAsync("late")));
+    }
+
+    [Fact]
+    public async Task G3_each_message_gets_one_answer_in_order_when_lone_ones_and_bursts_and_rejections_mix()
+    {
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
+        await using LocalGateway gateway = new(witnesses, "gw", options => options.WithAmqp("jobs"));
+        await gateway.StartAsync();
+        using RawAmqp sender = await gateway.OpenAmqpAsync();
+        await sender.DeclareAsync("q");
+        await sender.DeclareAsync("full", ("x-max-length", 0), ("x-overflow", "reject-publish"));
+        Random lot = new(1);
+        List<string> sent = [], answered = [];
+        for (int round = 0; round < 30; round++)
+        {
+            string[] queues = [.. Enumerable.Range(0, lot.Next(3) == 0 ? 4 : 1).Select(_ => lot.Next(4) == 0 ? "full" : "q")];
+            sent.AddRange(queues);
+            await sender.SendAsync(1, [.. queues.Select(queue => Publish("", queue, "job"))]);
+            while (answered.Count < sent.Count)
+            {
+                Command answer = await sender.ExpectAsync(1, sent[answered.Count] == "q" ? "basic.ack" : "basic.nack");
+                long count = answer.Arguments.Number("delivery-tag") - answered.Count;
+                Assert.InRange(count, 1, answer.Arguments.Is("multiple") ? 4 : 1);
+                answered.AddRange(Enumerable.Repeat(sent[answered.Count], (int)count));
+            }
+        }
+
+        Assert.Equal(sent, answered);
+        Assert.Equal(sent.Count(queue => queue == "q"), await sender.DeclareAsync("q"));
+    }
+}
