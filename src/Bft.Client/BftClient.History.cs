@@ -22,13 +22,26 @@ public sealed partial class BftClient
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     public async Task<TopicPage> GetTopicsAsync(
-        string prefix = "", string? after = null, int limit = 100, CancellationToken cancellationToken = default)
+        string prefix = "", string? after = null, int limit = 100, CancellationToken cancellationToken = default) =>
+        await History.GetTopicsAsync(PageQuery(prefix, after, limit), cancellationToken).ConfigureAwait(false);
+
+    /// <summary>Returns a full page of the topics that got a message within a time. It may have older ones too.</summary>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public Task<TopicPage> GetRecentTopicsAsync(string prefix, string? after, TimeSpan within, CancellationToken cancellationToken)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(within, TimeSpan.Zero);
+        QueryFrame query = PageQuery(prefix, after, TopicsPerPageMax) with { SinceMs = (long)within.TotalMilliseconds };
+        return History.GetTopicsAsync(query, cancellationToken);
+    }
+
+    private static QueryFrame PageQuery(string prefix, string? after, int limit)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(limit, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(limit, TopicsPerPageMax);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(Encoding.UTF8.GetByteCount(prefix), Topic.LengthMax, nameof(prefix));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(Encoding.UTF8.GetByteCount(after ?? ""), Topic.LengthMax, nameof(after));
-        return await History.GetTopicsAsync(new QueryFrame { Prefix = prefix, After = after ?? "", Limit = limit }, cancellationToken).ConfigureAwait(false);
+        return new QueryFrame { Prefix = prefix, After = after ?? "", Limit = limit };
     }
 
     /// <summary>Returns each stream of a topic, with the messages that lie ahead of a reader. That is the reader's lag.</summary>

@@ -58,6 +58,21 @@ public sealed class HistoryTests : ClusterTest
     }
 
     [Fact]
+    public async Task A_list_of_recent_topics_leaves_out_the_quiet_ones()
+    {
+        await Cluster.CreateBus("alice").PublishAsync("a", Text("x"), cancellationToken: Limit);
+        await StoredEverywhereAsync("a", 1);
+        BftClient carol = Cluster.Connect("carol");
+
+        while ((await carol.GetRecentTopicsAsync("", null, TimeSpan.Zero, Limit)).Topics.Count > 0)
+        {
+            await Task.Delay(100, Limit);
+        }
+
+        Assert.Equal("a", Assert.Single((await carol.GetRecentTopicsAsync("", null, TimeSpan.FromHours(1), Limit)).Topics).Topic.Name);
+    }
+
+    [Fact]
     public async Task The_tail_spans_publishers_and_counts_only_matching_subjects()
     {
         MessageBus[] buses = [Cluster.CreateBus("alice"), Cluster.CreateBus("bob")];

@@ -9,6 +9,7 @@ internal sealed class Patience : IAsyncDisposable
     /// <summary>Without --timeout: a witness that starts needs a moment, one that is not there never answers.</summary>
     private static readonly TimeSpan FirstAnswer = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan StepMax = TimeSpan.FromMilliseconds(500);
 
     private readonly WitnessWatch _watch;
     private readonly CancellationTokenSource _source;
@@ -74,6 +75,9 @@ internal sealed class Patience : IAsyncDisposable
         long since = 0;
         while (await _timer.WaitForNextTickAsync())
         {
+            // A long wait is checked less often, so that an idle subscriber sleeps.
+            TimeSpan step = Stopwatch.GetElapsedTime(Volatile.Read(ref _since)) / 20;
+            _timer.Period = step < Step ? Step : step > StepMax ? StepMax : step;
             if (IsUnwanted())
             {
                 WasUnwanted = true;

@@ -9,43 +9,39 @@ using Bft.Wire.Frames;
 namespace Bft.Cli.Dashboard;
 
 /// <summary>Asks the witnesses for their status every second, and keeps a few minutes of figures for the plots.</summary>
-internal sealed class StatusHistory : IAsyncDisposable
+/// <remarks>It begins when a page asks, and pauses when none has asked for as long as the plots reach back.</remarks>
+internal sealed class StatusHistory(BftClient client) : IAsyncDisposable
 {
     private const int SamplesMax = 180;
 
-    private readonly BftClient _client;
     private readonly CancellationTokenSource _ending = new();
-    private readonly TaskCompletionSource _answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly Task _asking;
+    private readonly Lock _lock = new();
+    private TaskCompletionSource _answered = new();
+    private Task _asking = Task.CompletedTask;
+    private int _roundsLeft;
     private volatile WitnessHealth[] _answers = [];
     private volatile Sample[] _samples = []; // bound: SamplesMax
-
-    public StatusHistory(BftClient client)
-    {
-        _client = client;
-        _asking = AskAsync(_ending.Token);
-    }
 
     /// <summary>A witness that is silent for this long is shown as down.</summary>
     public static TimeSpan AnswerTime { get; } = TimeSpan.FromSeconds(3);
 
-    private CommitteeSize Size => _client.Cluster.Committee.Size;
+    private CommitteeSize Size => client.Cluster.Committee.Size;
 
     public async Task<JsonObject> NowAsync(CancellationToken cancellationToken)
     {
-        await _answered.Task.WaitAsync(cancellationToken);
+        await KeepAsking().WaitAsync(cancellationToken);
         return new JsonObject
         {
-            ["name"] = _client.Cluster.Genesis.Name,
-            ["id"] = _client.Cluster.Genesis.Cluster.ToString(),
-            ["identity"] = _client.Cluster.NameOf(_client.Identity) ?? _client.Identity.ToString(),
+            ["name"] = client.Cluster.Genesis.Name,
+            ["id"] = client.Cluster.Genesis.Cluster.ToString(),
+            ["identity"] = client.Cluster.NameOf(client.Identity) ?? client.Identity.ToString(),
             ["quorum"] = Size.Quorum,
-            ["epoch"] = _client.Cluster.Committee.Epoch.Value,
+            ["epoch"] = client.Cluster.Committee.Epoch.Value,
             ["witnesses"] = _answers.Select(answer => new JsonObject
             {
                 ["index"] = answer.Witness.Value,
-                ["address"] = _client.Cluster.EntryOf(answer.Witness)!.Address.Authority,
-                ["operator"] = _client.Cluster.EntryOf(answer.Witness)!.Operator is { } name ? PlainText.Escape(name) : null,
+                ["address"] = client.Cluster.EntryOf(answer.Witness)!.Address.Authority,
+                ["operator"] = client.Cluster.EntryOf(answer.Witness)!.Operator is { } name ? PlainText.Escape(name) : null,
                 ["state"] = answer.Status is { } status ? StatusView.StateOf(status) : answer.IsRefusal ? "refused" : "down",
                 ["text"] = answer.Status?.Text ?? answer.Problem,
                 ["behind"] = answer.Status?.Load.BehindBatches,
@@ -67,29 +63,54 @@ internal sealed class StatusHistory : IAsyncDisposable
     {
         await _ending.CancelAsync();
         await _asking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-
-        // A request that still waits for the first answers must end too.
-        _answered.TrySetResult();
         _ending.Dispose();
     }
 
-    private async Task AskAsync(CancellationToken cancellationToken)
+    /// <summary>Returns a task that completes when the answers are recent, or none will come.</summary>
+    private Task<Task> KeepAsking()
+    {
+        lock (_lock)
+        {
+            if (_roundsLeft == 0 && !_ending.IsCancellationRequested)
+            {
+                TaskCompletionSource answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
+                CancellationToken ending = _ending.Token;
+                _answered = answered;
+                _asking = Task.Run(() => AskAsync(answered, ending), CancellationToken.None);
+            }
+
+            _roundsLeft = SamplesMax;
+            return Task.WhenAny(_answered.Task, _asking);
+        }
+    }
+
+    private bool HasRoundLeft()
+    {
+        lock (_lock)
+        {
+            return --_roundsLeft > 0;
+        }
+    }
+
+    private async Task AskAsync(TaskCompletionSource answered, CancellationToken cancellationToken)
     {
         using PeriodicTimer timer = new(TimeSpan.FromSeconds(1));
         long before = 0;
+        _answers = [];
+        _samples = [];
         do
         {
             long now = Stopwatch.GetTimestamp();
-            WitnessHealth[] answers = await _client.GetBriefStatusAsync(cancellationToken);
+            WitnessHealth[] answers = await client.GetBriefStatusAsync(cancellationToken);
             if (_answers.Length > 0)
             {
                 _samples = [.. _samples.TakeLast(SamplesMax - 1), SampleOf(_answers, answers, Stopwatch.GetElapsedTime(before, now))];
             }
 
             (_answers, before) = (answers, now);
-            _answered.TrySetResult();
+            answered.TrySetResult();
         }
-        while (await timer.WaitForNextTickAsync(cancellationToken));
+        while (HasRoundLeft() && await timer.WaitForNextTickAsync(cancellationToken));
     }
 
     /// <summary>Each figure is the highest that f + 1 witnesses claim, so one liar cannot inflate it.</summary>

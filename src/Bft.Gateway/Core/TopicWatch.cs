@@ -4,7 +4,10 @@ using Bft.Protocol.Model;
 namespace Bft.Gateway;
 
 /// <summary>Finds new topics and wakes closed ones, by asking the witnesses for their list of topics.</summary>
-/// <remarks>The list only says where to look. Messages are read and verified as always.</remarks>
+/// <remarks>
+/// The list only says where to look. Messages are read and verified as always. Between two whole lists, the gateway asks
+/// only for the topics with recent messages, so that idle topics cost next to nothing.
+/// </remarks>
 internal sealed class TopicWatch(Hub hub)
 {
     private const int ReminderMs = 10 * 60 * 1000;
@@ -14,10 +17,18 @@ internal sealed class TopicWatch(Hub hub)
     /// <summary>The time of a topic's last batch is rounded, and varies with the witnesses that answer.</summary>
     private static readonly TimeSpan TimeTolerance = TimeSpan.FromSeconds(2);
 
-    private readonly HashSet<Topic> _listed = []; // in this round; bound: the limit on topics
+    /// <summary>Each listed topic delays the next whole list by this time.</summary>
+    private static readonly TimeSpan PausePerTopic = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>A topic is listed if f + 1 witnesses name it, and they may have stored its last batch this far apart.</summary>
+    private static readonly TimeSpan Overlap = TimeSpan.FromSeconds(10);
+
+    private readonly HashSet<Topic> _listed = []; // since the last whole list began; bound: the limit on topics
     private readonly Dictionary<Topic, long> _unusedSince = []; // bound: the limit on topics
     private int _rounds;
     private long _remindAt;
+    private long _listedAt; // the timestamp at which the last list began
+    private long? _wholeListAt; // the same for the last whole list
 
     public async Task RunAsync()
     {
@@ -58,11 +69,20 @@ internal sealed class TopicWatch(Hub hub)
 
     private async Task ListAsync(string prefix)
     {
+        long began = hub.Time.GetTimestamp();
+        bool isWhole = _wholeListAt is not { } last || hub.Time.GetElapsedTime(last) >= _listed.Count * PausePerTopic;
+        if (isWhole)
+        {
+            _listed.Clear();
+            _wholeListAt = null;
+        }
+
         string? after = null;
-        _listed.Clear();
         do
         {
-            TopicPage page = await hub.Client.GetTopicsAsync(prefix, after, BftClient.TopicsPerPageMax, hub.Stopping);
+            TopicPage page = await (isWhole
+                ? hub.Client.GetTopicsAsync(prefix, after, BftClient.TopicsPerPageMax, hub.Stopping)
+                : hub.Client.GetRecentTopicsAsync(prefix, after, hub.Time.GetElapsedTime(_listedAt) + Overlap, hub.Stopping));
             using (hub.StateLock.Enter())
             {
                 page.Topics.ToList().ForEach(OnListed);
@@ -72,6 +92,8 @@ internal sealed class TopicWatch(Hub hub)
         }
         while (after is not null);
 
+        _listedAt = began;
+        _wholeListAt ??= began;
         using (hub.StateLock.Enter())
         {
             if (!hub.Topics.IsListed)
@@ -87,8 +109,13 @@ internal sealed class TopicWatch(Hub hub)
     {
         try
         {
-            if (hub.Topics.Open(topic.Topic) is { } feed && _listed.Add(topic.Topic)
-                && (feed.Listed is not { } before || Differ(before, topic)))
+            if (hub.Topics.Open(topic.Topic) is not { } feed)
+            {
+                return;
+            }
+
+            _listed.Add(topic.Topic);
+            if (feed.Listed is not { } before || Differ(before, topic))
             {
                 feed.Listed = topic;
                 feed.Loop.Check();

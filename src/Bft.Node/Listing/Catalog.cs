@@ -79,6 +79,7 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
                 .Where(topic => topic.Name.StartsWith(query.Prefix, StringComparison.Ordinal)
                     && string.CompareOrdinal(topic.Name, query.After) > 0)
                 .Where(topic => topic != ClusterDirectory.Topic || query.Prefix.Length > 0)
+                .Where(topic => query.SinceMs is not { } sinceMs || StreamsOf(topic).Any(log => HasBatchSince(log, sinceMs)))
                 .Order()
                 .Where(topic => mayRead(topic))
                 .Take(query.Limit + 1),
@@ -107,9 +108,17 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
     private StreamFigures Since(StreamLog log, long sinceMs)
     {
         StoredHistory history = new(log);
-        long first = history.FirstStored(storedAt => clock.LeastAgeOf(storedAt) - SlackMs <= sinceMs);
+        long first = history.FirstStored(storedAt => IsWithin(storedAt, sinceMs));
         return Aged(log, history, history.StartOf(first));
     }
+
+    private bool HasBatchSince(StreamLog log, long sinceMs)
+    {
+        StoredHistory history = new(log);
+        return IsWithin(history.StoredAt(history.Count - 1), sinceMs);
+    }
+
+    private bool IsWithin(long storedAt, long sinceMs) => clock.LeastAgeOf(storedAt) - SlackMs <= sinceMs;
 
     private IEnumerable<StreamFigures> FromCursors(Topic topic, QueryFrame query, long deadline)
     {

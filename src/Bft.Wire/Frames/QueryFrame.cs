@@ -25,6 +25,7 @@ public sealed record QueryFrame : IListRequest
     public IReadOnlyList<Slot> Cursors { get; init; } = [];
 
     /// <summary>Starts each stream at the first slot that was stored at most this many milliseconds ago.</summary>
+    /// <remarks>A page of topics has only those with such a slot.</remarks>
     public long? SinceMs { get; init; }
 
     /// <summary>Starts the streams so that they hold the topic's last so many certified ranges.</summary>
