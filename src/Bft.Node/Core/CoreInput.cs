@@ -54,9 +54,6 @@ internal sealed class BatchInput(VerifiedBatch batch) : CoreInput
 
     public BatchUse Use { get; init; }
 
-    /// <summary>P5: its frame brought a certificate, so the next batch probably brings this one's.</summary>
-    public bool HasCarriedCertificate { get; set; }
-
     public override void Apply(WitnessRole role, WitnessEffects effects)
     {
         switch (Use)

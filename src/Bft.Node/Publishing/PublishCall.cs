@@ -149,7 +149,6 @@ internal sealed class PublishCall(
             CertifiedFrame? handOver = (asked.Frame as BatchFrame)?.HandOver;
             first = handOver is null ? null : Validate(handOver);
             last = Validate(asked.Frame);
-            (last as BatchInput)?.HasCarriedCertificate = handOver is not null;
         }
         finally
         {
