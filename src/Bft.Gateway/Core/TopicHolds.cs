@@ -85,7 +85,16 @@ internal sealed class TopicHolds(Hub hub)
 
     private async Task ReportAsync(StateTopic? state, CancellationToken cancellationToken)
     {
-        _hasUnreadTopic ??= state is null && await HasOwnTopicAsync(cancellationToken);
+        if (state is null && _hasUnreadTopic is null)
+        {
+            if (!hub.StateLock.Locked(() => hub.Topics.Feeds.Any(feed => IsHeld(feed.Topic))))
+            {
+                return;
+            }
+
+            _hasUnreadTopic = await HasOwnTopicAsync(cancellationToken);
+        }
+
         Dictionary<Topic, TopicNeeds> needs = hub.StateLock.Locked(() => Collect(state));
         if (needs.Any(one => !one.Value.IsSame(_saved.GetValueOrDefault(one.Key))))
         {

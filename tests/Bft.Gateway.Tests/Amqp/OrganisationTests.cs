@@ -159,8 +159,13 @@ public sealed class OrganisationTests : IAsyncLifetime
                 DataDirectory = Path.Combine(Path.GetDirectoryName(KeyOf("acme"))!, "other-disk"),
             };
         await plain.StartAsync();
+        Assert.Equal(HttpStatusCode.OK, await plain.PostAsync($"/topics/{Orders}", "kept"));
 
         await plain.LogsAsync($"which may need all of '{Orders}'");
+
+        // Without the other state, the gateway would report in this time that it is done with the message.
+        await Task.Delay(TimeSpan.FromSeconds(2));
+        Assert.Equal(1, Assert.Single(await plain.Client.GetHoldsAsync(new Topic(Orders))).Messages);
     }
 
     private string KeyOf(string organisation) =>
