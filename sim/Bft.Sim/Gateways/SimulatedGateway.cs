@@ -17,6 +17,7 @@ internal sealed class SimulatedGateway
     private ModelSearch<StateRecord>? _load;
     private Cursor? _read; // null until the first search has said where to begin
     private bool _isStopping;
+    private long _advancedAtMs;
 
     public SimulatedGateway(GatewaysRun run, Machine machine, bool isStandby)
     {
@@ -60,6 +61,12 @@ internal sealed class SimulatedGateway
         }
 
         Broker?.Step(isServing: !_isStopping);
+        if (Role.IsIdle && Machine.Now.MonotonicMs - _advancedAtMs < Role.PauseMs)
+        {
+            return;
+        }
+
+        _advancedAtMs = Machine.Now.MonotonicMs;
         RunEffects effects = Role.Advance(Machine.Now);
         if (effects.Search)
         {

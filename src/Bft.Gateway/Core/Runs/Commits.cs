@@ -24,7 +24,10 @@ internal sealed class Commits(TopicStore store, RunId run)
     private long _records;
     private long _changeBytes;
     private long _snapshotAtMs;
-    private bool _needsSnapshot = true;
+
+    public bool NeedsSnapshot { get; private set; } = true;
+
+    public bool IsIdle => _pending.Count == 0 && !NeedsSnapshot;
 
     /// <summary>U2: the records before this place are replaced by a snapshot.</summary>
     public Cursor? BeforeSnapshot { get; private set; }
@@ -48,7 +51,7 @@ internal sealed class Commits(TopicStore store, RunId run)
     public OutgoingRecord? Take(Moment now, Cursor read, bool needsRecord, bool isLast)
     {
         (long commit, List<KeyValuePair<string, byte[]?>> changes) = store.Take();
-        bool isSnapshot = _needsSnapshot || _changeBytes > ChangeBytesMax;
+        bool isSnapshot = NeedsSnapshot || _changeBytes > ChangeBytesMax;
         if (!isSnapshot && changes.Count == 0 && !needsRecord && !isLast)
         {
             if (store.Requested == commit)
@@ -67,14 +70,14 @@ internal sealed class Commits(TopicStore store, RunId run)
             return new OutgoingRecord(head, changes);
         }
 
-        _needsSnapshot = false;
+        NeedsSnapshot = false;
         _changeBytes = 0;
         _snapshotAtMs = now.MonotonicMs;
         return new OutgoingRecord(head, store.Values!);
     }
 
     /// <summary>Makes the next record a snapshot if the last one is older than this.</summary>
-    public void RenewSnapshot(Moment now, long? ageMaxMs) => _needsSnapshot |= now.MonotonicMs - _snapshotAtMs > ageMaxMs;
+    public void RenewSnapshot(Moment now, long? ageMaxMs) => NeedsSnapshot |= now.MonotonicMs - _snapshotAtMs > ageMaxMs;
 
     public void OnCertified(Moment now)
     {
@@ -91,9 +94,9 @@ internal sealed class Commits(TopicStore store, RunId run)
     public void OnLost()
     {
         _pending.Clear();
-        _needsSnapshot = true;
+        NeedsSnapshot = true;
 #if PLANTED
-        _needsSnapshot = !Crypto.Planted.Is("gateway-skips-failed-record") || _records == 1;
+        NeedsSnapshot = !Crypto.Planted.Is("gateway-skips-failed-record") || _records == 1;
 #endif
     }
 

@@ -7,7 +7,9 @@ internal sealed class Lease
 
     private Moment? _askedAt; // when the last search began
     private Moment? _heldSince; // when the last one began that has found no newer claim
-    private bool _isWanted;
+
+    /// <summary>Whether a search is due.</summary>
+    public bool IsWanted { get; private set; }
 
     /// <summary>Whether any search has extended it.</summary>
     public bool WasHeld => _heldSince is not null;
@@ -24,20 +26,20 @@ internal sealed class Lease
     /// <remarks>It asks halfway through the lease, so that a regular caller does not wait for the search.</remarks>
     public bool Want(Moment moment)
     {
-        bool isNews = !_isWanted && !moment.IsBeforeEndOf(_askedAt, LengthMs / 2);
-        _isWanted |= isNews;
+        bool isNews = !IsWanted && !moment.IsBeforeEndOf(_askedAt, LengthMs / 2);
+        IsWanted |= isNews;
         return isNews;
     }
 
     /// <summary>Returns true if a search must begin now. Call it only while none is under way.</summary>
     public bool TryAsk(Moment now)
     {
-        if (!_isWanted)
+        if (!IsWanted)
         {
             return false;
         }
 
-        _isWanted = false;
+        IsWanted = false;
         _askedAt = now;
         return true;
     }

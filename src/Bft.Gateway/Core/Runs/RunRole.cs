@@ -37,7 +37,7 @@ internal readonly record struct Fence(long Commit, Moment At);
 /// This is rules G1 to G4. A run claims the topic with an id above all that it has seen. It holds a lease while searches find no
 /// higher claim, and it waits out the leases of older runs before it loads the state. A confirm, the answer to a declaration and
 /// a report to the witnesses each take a <see cref="Fence"/>, and leave only when that is safe. The role has no thread, socket
-/// or clock. Its host holds the state's lock, and calls <see cref="Advance"/> after each input and every 100 ms.
+/// or clock. Its host holds the state's lock, and calls <see cref="Advance"/> after each input and after <see cref="PauseMs"/>.
 /// </remarks>
 /// <param name="store">The state.</param>
 /// <param name="topic">The gateway's own topic.</param>
@@ -48,6 +48,8 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
     /// <summary>The third second allows for clocks that run at different speeds.</summary>
     private const int TakeOverWaitMs = Lease.LengthMs + 1000;
     private const int RecordIntervalMs = 500;
+    private const int BusyPauseMs = 100;
+    private const int IdlePauseMs = 1000;
     private const int CutOffAfterMs = 5000;
 
     private readonly KnownRuns _runs = new();
@@ -61,7 +63,6 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
     private bool _hasNews;
     private Searching _searching;
     private StateRecord? _writing;
-    private long _takenAtMs;
     private long _writtenAtMs = long.MinValue / 2;
     private long _searchedAtMs;
     private long? _claimedAtMs; // when the claim came back
@@ -93,6 +94,12 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
 
     /// <summary>Whether no later moment will be covered.</summary>
     public bool IsOver => IsSuperseded || _stoppedAtMs is not null || Phase == RunPhase.Ended;
+
+    /// <summary>Whether only an input or the age of the snapshot can give the run something to do.</summary>
+    public bool IsIdle => Phase == RunPhase.Active && !isStandby && !_isProbed && !_isStopping && !_hasNews && !_lease.IsWanted
+        && store.IsIdle && _commits!.IsIdle;
+
+    public int PauseMs => IsIdle ? IdlePauseMs : BusyPauseMs;
 
     /// <summary>Whether the run has stopped with all its changes in the topic.</summary>
     public bool IsSaved => _commits?.IsLastReadBack == true;
@@ -295,7 +302,8 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
 #if PLANTED
         needsRecord &= !Crypto.Planted.Is("gateway-sends-no-heartbeats");
 #endif
-        bool isCommitDue = needsRecord || store.IsWanted || now.MonotonicMs - _takenAtMs >= RecordIntervalMs;
+        _commits?.RenewSnapshot(now, SnapshotAgeMaxMs);
+        bool isCommitDue = needsRecord || _commits?.NeedsSnapshot == true || store.TimeUntilCommit(now.MonotonicMs, RecordIntervalMs) == 0;
         switch (Phase)
         {
             case RunPhase.Waiting when _probed != _runs.Newest:
@@ -305,11 +313,9 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
                 // The claim is repeated, so that a standby sees that this run is alive.
                 return new OutgoingRecord(new StateRecord(RecordKind.Claim, IsLast: false, _run, 0), []);
             case RunPhase.Active when _isStopping ? !_commits!.HasLast : isCommitDue:
-                _takenAtMs = now.MonotonicMs;
                 _stoppedAtMs ??= _isStopping ? now.MonotonicMs : null;
                 _hasNews |= _isStopping;
-                _commits!.RenewSnapshot(now, SnapshotAgeMaxMs);
-                return _commits.Take(now, Position, needsRecord, isLast: _isStopping);
+                return _commits!.Take(now, Position, needsRecord, isLast: _isStopping);
             default:
                 return null;
         }

@@ -13,7 +13,6 @@ internal sealed class StateTopic
     public const string Restored = "the cluster was restored from backups while the gateway ran. Start the gateway again.";
 
     private const int PartBytesMax = 512 * 1024;
-    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(3);
 
     /// <summary>The follower usually has what a search has found within this time, which saves a subscription.</summary>
@@ -73,7 +72,8 @@ internal sealed class StateTopic
         // A stream that another process has used would mix the order of the runs, on which the reader relies.
         await using PublisherPool publisher = new(Client, _process.PublisherOptions with { ReuseStreams = false }, publishersMax: 1);
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        await using ITimer timer = Time.SetEvery(Tick, Store.Wanted);
+        await using ITimer timer = Time.SetEvery(Timeout.InfiniteTimeSpan, Store.Wanted);
+        await using CancellationTokenRegistration restore = _process.Restored.Register(Store.Wanted.Set);
         List<Task> calls = [];
         try
         {
@@ -81,7 +81,7 @@ internal sealed class StateTopic
             {
                 await ThrowIfFailedAsync(calls);
                 RunPhase before = phase;
-                RunEffects effects = Advance(out phase);
+                RunEffects effects = Advance(timer, out phase);
                 if (effects.Search)
                 {
                     Start(token => SearchAsync(isFirst: before == RunPhase.Starting && phase == before, token));
@@ -181,7 +181,7 @@ internal sealed class StateTopic
         }
     }
 
-    private RunEffects Advance(out RunPhase phase)
+    private RunEffects Advance(ITimer timer, out RunPhase phase)
     {
         using (_stateLock.Enter())
         {
@@ -190,6 +190,7 @@ internal sealed class StateTopic
             Role.SnapshotAgeMaxMs = (long?)policy?.RetainAge?.TotalMilliseconds / 4;
             RunEffects effects = Role.Advance(Time.Moment);
             phase = Role.Phase;
+            timer.Change(TimeSpan.FromMilliseconds(Role.PauseMs), Timeout.InfiniteTimeSpan);
             if (Role.IsSuperseded || Role.IsCutOff)
             {
                 _displaced.TrySetResult(

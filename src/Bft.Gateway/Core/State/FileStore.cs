@@ -8,7 +8,7 @@ internal sealed class FileStore : StateStore, IDisposable
 {
     /// <summary>Changes pile up while the disk fails, so the gateway stops at this many.</summary>
     private const int UnsavedMax = 2_000_000;
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    private const int DelayMs = 1000;
 
     private readonly StateLog _file;
     private readonly StateLock _stateLock;
@@ -32,11 +32,17 @@ internal sealed class FileStore : StateStore, IDisposable
     /// <exception cref="GatewayException">The last changes could not be saved.</exception>
     public async Task RunAsync(TimeProvider time, CancellationToken cancellationToken)
     {
-        await using ITimer timer = time.SetEvery(Interval, Wanted);
+        await using ITimer timer = time.SetEvery(Timeout.InfiniteTimeSpan, Wanted);
         for (bool isLast = false; !isLast;)
         {
             await Wanted.WaitAsync(cancellationToken).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             isLast = cancellationToken.IsCancellationRequested;
+            long? waitMs = _stateLock.Locked(() => TimeUntilCommit(time.MonotonicMs, DelayMs));
+            if (waitMs != 0 && !isLast)
+            {
+                timer.Change(TimeSpan.FromMilliseconds(waitMs ?? Timeout.Infinite), Timeout.InfiniteTimeSpan);
+                continue;
+            }
 
             // A flush blocks its thread, which the pool's other work must not have to wait for.
             await Task.Factory.StartNew(Commit, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
@@ -98,6 +104,7 @@ internal sealed class FileStore : StateStore, IDisposable
 
         using (_stateLock.Enter())
         {
+            OnChanged();
             foreach ((string key, object? value) in changes)
             {
                 _unsaved.TryAdd(key, value); // A newer value takes precedence.

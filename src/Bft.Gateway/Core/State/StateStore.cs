@@ -27,6 +27,8 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
     private ILookup<string, KeyValuePair<string, ReadOnlyMemory<byte>>>? _loaded;
     private IOException? _end;
     private long _taken;
+    private bool _hasChanges; // since the last commit was taken
+    private long? _noticedAtMs;
 
     /// <summary>The last commit that somebody has asked for.</summary>
     public long Requested { get; private set; }
@@ -35,6 +37,9 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
     public long Committed { get; private set; }
 
     public bool IsWanted => Requested > _taken;
+
+    /// <summary>Whether no commit is needed.</summary>
+    public bool IsIdle => !_hasChanges && !IsWanted;
 
     /// <summary>Is set when there is work for the loop that commits.</summary>
     public Signal Wanted { get; } = new();
@@ -73,22 +78,36 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
     /// <summary>Saves a value as JSON within about a second. Null deletes the key.</summary>
     public void Put(string kind, string key, object? value)
     {
-        AssertLocked();
+        OnChanged();
         PutJson($"{kind}/{key}", value);
     }
 
     public void SaveLater(ISaved changed)
     {
-        AssertLocked();
+        OnChanged();
         _changed.Add(changed);
     }
 
     public void CancelSave(ISaved removed) => _changed.Remove(removed);
 
+    /// <summary>Returns how many milliseconds the next commit may still wait, or null if none is needed.</summary>
+    /// <param name="nowMs">The monotonic clock.</param>
+    /// <param name="delayMs">How long changes gather. That counts from the first call that notices them.</param>
+    public long? TimeUntilCommit(long nowMs, int delayMs)
+    {
+        if (IsIdle)
+        {
+            return null;
+        }
+
+        _noticedAtMs ??= nowMs;
+        return IsWanted ? 0 : Math.Max(0, _noticedAtMs.Value + delayMs - nowMs);
+    }
+
     /// <summary>Asks for a commit of all changes so far, without the usual delay.</summary>
     public void Request()
     {
-        AssertLocked();
+        stateLock?.AssertHeld();
         Requested = _taken + 1;
         Wanted.Set();
     }
@@ -128,7 +147,15 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
 
     protected abstract void PutJson(string name, object? value);
 
-    protected void AssertLocked() => stateLock?.AssertHeld();
+    protected void OnChanged()
+    {
+        stateLock?.AssertHeld();
+        if (!_hasChanges)
+        {
+            _hasChanges = true;
+            Wanted.Set();
+        }
+    }
 
     /// <summary>Takes the JSON of each value that a start has found.</summary>
     protected void OnLoaded(IEnumerable<KeyValuePair<string, ReadOnlyMemory<byte>>> values) =>
@@ -148,6 +175,8 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
             }
         }
 
+        _hasChanges = false;
+        _noticedAtMs = null;
         return ++_taken;
     }
 

@@ -73,7 +73,7 @@ internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore
     /// <summary>Saves a value within a second. Null deletes the key.</summary>
     public void Put(string key, byte[]? value)
     {
-        AssertLocked();
+        OnChanged();
         if (value is null && !Values.ContainsKey(key))
         {
             _unsaved.Remove(key);

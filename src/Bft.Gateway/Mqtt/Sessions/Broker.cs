@@ -45,9 +45,12 @@ internal sealed class Broker
 
     public int WillsSending => Hub.StateLock.Locked(() => _wills.Sending);
 
+    private bool HasDeadlines => _expiring.Count > 0 || _wills.HasDelayed;
+
     public async Task RunAsync()
     {
         await using ITimer timer = Hub.Time.SetEvery(Tick, _due);
+        bool isTicking = true;
         for (long tickAt = 0; !Hub.Stopping.IsCancellationRequested;)
         {
             await _due.WaitAsync(Hub.Stopping).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -59,6 +62,13 @@ internal sealed class Broker
                     tickAt = Hub.Time.MonotonicMs + ((long)Tick.TotalMilliseconds / 2);
                     _wills.SendDue();
                     Array.ForEach([.. _expiring.Where(session => session.IsExpired)], Remove);
+                }
+
+                if (isTicking != HasDeadlines)
+                {
+                    isTicking = HasDeadlines;
+                    TimeSpan period = isTicking ? Tick : Timeout.InfiniteTimeSpan;
+                    timer.Change(period, period);
                 }
             }
         }
@@ -302,6 +312,7 @@ internal sealed class Broker
             }
 
             client.OnEnded(refusal);
+            _due.Set();
         }
     }
 

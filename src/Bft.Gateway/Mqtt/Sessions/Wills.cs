@@ -10,7 +10,6 @@ namespace Bft.Gateway;
 /// <remarks>A will stays saved until it is certified, so neither a crash nor a lost quorum leaves a dead device "online".</remarks>
 internal sealed class Wills(Hub hub, MessageMap messages)
 {
-
     private readonly Dictionary<string, Will> _delayed = new(StringComparer.Ordinal); // bound: the sessions
     private readonly Dictionary<string, Task> _last = new(StringComparer.Ordinal); // bound: the connections, and _sending
     private readonly Dictionary<string, Task> _byName = new(StringComparer.Ordinal); // bound: _sending
@@ -19,6 +18,8 @@ internal sealed class Wills(Hub hub, MessageMap messages)
     public Task Sent => Task.WhenAll([.. _sending]);
 
     public int Sending => _sending.Count;
+
+    public bool HasDelayed => _delayed.Count > 0;
 
     /// <summary>Takes up the wills that the last run has left. Their connections ended with it.</summary>
     public void Load(Func<string, bool> hasSession)
