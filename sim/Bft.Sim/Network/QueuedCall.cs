@@ -6,7 +6,7 @@ using Bft.Wire.Frames;
 namespace Bft.Sim;
 
 /// <summary>P5: a publisher's call behind the client's own <see cref="SendQueue"/>, where a batch carries a certificate.</summary>
-/// <remarks>A certificate waits longer here than in the real client: until the next frame or tick.</remarks>
+/// <remarks>A certificate waits longer here than in the real client: until a tick, or a frame that does not pass it.</remarks>
 internal sealed class QueuedCall
 {
     private readonly SendQueue _queue = new(long.MaxValue, PublishMemory.Shared.Join());
@@ -30,32 +30,42 @@ internal sealed class QueuedCall
         switch (frame)
         {
             case CertifiedFrame { Statements.Count: 0 } bare when QuorumCertificate.TryParse(bare.Certificate.Span, out QuorumCertificate? parsed):
-                _queue.AddHandOver(bare, parsed.Batch.Stream);
+                if (_queue.AddHandOver(bare, parsed.Batch.Stream))
+                {
+                    _unsent--;
+                }
+
                 return;
             case BatchFrame batch:
-                _queue.Add(batch, slot, isCovered: _ => false);
+                // Each third batch carries the certificate, as with a caller that awaits each message.
+                _queue.Add(batch, slot, isCovered: _ => false, mayPass: slot.Sequence.Value % 3 != 0);
                 break;
             default:
                 _queue.Add(frame);
                 break;
         }
 
-        Flush();
+        Write();
     }
 
     /// <summary>A resend would hide a frame that the queue has lost, so the frames are counted.</summary>
     public void Flush()
+    {
+        _queue.Flush();
+        Write();
+        if (_unsent != 0)
+        {
+            throw new InvalidOperationException($"The send queue has lost {_unsent} frames (P5).");
+        }
+    }
+
+    private void Write()
     {
         while (_queue.TryTake() is var (frame, body))
         {
             _cluster.Network.SendReported(_call, _call.Client, frame);
             _unsent -= frame is BatchFrame { HandOver: not null } ? 2 : 1;
             body?.Dispose();
-        }
-
-        if (_unsent != 0)
-        {
-            throw new InvalidOperationException($"The send queue has lost {_unsent} frames (P5).");
         }
     }
 }

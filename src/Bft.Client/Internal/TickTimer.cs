@@ -45,13 +45,17 @@ internal sealed class TickTimer : IDisposable
     }
 
     /// <summary>Call it at the end of each turn.</summary>
-    public void Plan(int ticksUntilDue)
+    /// <param name="ticksUntilDue">What the driver says.</param>
+    /// <param name="within">A deadline of the loop itself.</param>
+    public void Plan(int ticksUntilDue, TimeSpan? within = null)
     {
-        // A timer that is set for an earlier time stays, because setting it after each input would cost more.
         _schedule.Plan(ticksUntilDue);
-        if (_schedule.DueMs < _setForMs)
+        long dueMs = within is { } time ? Math.Min(_schedule.DueMs, NowMs + (long)time.TotalMilliseconds + 1) : _schedule.DueMs;
+
+        // A timer that is set for an earlier time stays, because setting it after each input would cost more.
+        if (dueMs < _setForMs)
         {
-            _setForMs = Math.Max(_schedule.DueMs, NowMs);
+            _setForMs = Math.Max(dueMs, NowMs);
             _timer.Change(TimeSpan.FromMilliseconds(Math.Max(0, _setForMs - NowMs)), Timeout.InfiniteTimeSpan);
         }
     }

@@ -38,7 +38,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private readonly bool _hasJournal;
     private readonly Channel<PublisherInput> _inputs = Channel.CreateBounded<PublisherInput>(new BoundedChannelOptions(InputsMax) { SingleReader = true });
     private readonly PublisherDriver _driver;
-    private readonly NextMessageWait _nextMessage = new();
+    private readonly HandOverDelay _handOver;
     private readonly Predicate<int> _fits;
     private readonly PublisherInput _onWoken;
     private readonly TaskCompletionSource _completion = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -55,7 +55,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     private long _sentAt; // when
     private TimeSpan _certifyTime; // of the last batch
     private bool _hasTicked;
-    private QuorumCertificate? _newCertificate; // of this turn
+    private QuorumCertificate? _newCertificate; // until its first hand-over has left
 
     public PublisherLoop(
         Committee committee, ISigner signer, Topic topic, BatchFiller filler, PublisherJournal? journal, Action<ClientNotice> notify,
@@ -66,6 +66,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
         _filler = filler;
         _notify = notify;
         _hasJournal = journal is not null;
+        _handOver = new HandOverDelay(committee.Limits.WindowSlots);
         _onWoken = _ => Volatile.Write(ref _isWoken, 0);
         _driver = new PublisherDriver(
             committee, topic, signer, RememberedSignatures.Instance, PublisherPatience.Default, journal,
@@ -118,6 +119,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
     /// <inheritdoc cref="Publisher.Resumed"/>
     public Task<bool> Resumed => _resumed.Task;
 
+    private static TimeSpan Now => Stopwatch.GetElapsedTime(0);
+
     /// <inheritdoc cref="PublisherDriver.RepliesOf"/>
     public PublishReplies RepliesOf(WitnessIndex witness) => _driver.RepliesOf(witness);
 
@@ -138,14 +141,13 @@ internal sealed class PublisherLoop : IPublisherOutputs
                     input(_driver);
                 }
 
-                if (_newCertificate is not null && _driver.InFlight == 0)
-                {
-                    await _nextMessage.WaitAsync(_filler).ConfigureAwait(false);
-                }
-
                 Fill();
                 Seal();
-                FlushHandOvers();
+                if (_handOver.Deadline <= Now)
+                {
+                    FlushHandOvers();
+                }
+
                 StallCheck?.Look(isWaiting: _driver.InFlight > 0, Environment.TickCount64);
                 if (_left is not null && !_driver.IsLeaving)
                 {
@@ -153,7 +155,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
                 }
 
                 int atOnce = Math.Min(Volatile.Read(ref _running) / PublishersPerTick, TicksAtOnceMax);
-                ticks.Plan(Math.Max(atOnce, _filler.IsFilling ? 1 : _driver.TicksUntilDue));
+                ticks.Plan(Math.Max(atOnce, _filler.IsFilling ? 1 : _driver.TicksUntilDue), _handOver.Deadline - Now);
             }
         }
         catch (OperationCanceledException)
@@ -293,7 +295,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
             (_sent, _sentAt) = (slot, Stopwatch.GetTimestamp());
         }
 
-        _queues[to.Value]!.Add(batch, slot, _driver.IsCovered);
+        _queues[to.Value]!.Add(batch, slot, _driver.IsCovered, _handOver.MayPass);
     }
 
     void IPublisherOutputs.Shown(WitnessIndex by, Slot tip) => _queues[by.Value]!.DropUpTo(tip);
@@ -317,6 +319,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
             ClientTelemetry.OnCertified(pending.Times, covered.Batch.Reference.Slot == _sent ? _sentAt : null);
         }
 
+        _handOver.OnCertificate(Now, _certifyTime, hasMessages: _filler.IsFilling || _driver.InFlight > 0);
         bool isBodyKept = pending is { IsBodyKept: true };
         pending?.Complete(new CertifiedBatch(covered.Batch, isBodyKept, covered.Certificate, upToCertificate, _committee.Limits));
         if (!isBodyKept)
@@ -360,9 +363,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
         }
     }
 
-    /// <summary>P5: a certificate waits for a batch to travel with only until the end of the loop's turn.</summary>
     private void FlushHandOvers()
     {
+        _handOver.OnHandedOver();
         if (_newCertificate is not null)
         {
             _newCertificate = null;
@@ -376,7 +379,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
         while (_filler.TryTake(MayLeaveUnfilled(), _fits, out FilledBatch filled))
         {
             _leftAt = Stopwatch.GetTimestamp();
-            _nextMessage.OnBatch();
+            _handOver.OnBatch(Now);
             if (filled.Builder.BodyLength > SendQueue.CarrierBytesMax)
             {
                 // This batch cannot carry the certificate, which therefore need not wait for its flush.

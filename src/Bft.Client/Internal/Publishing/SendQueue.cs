@@ -19,6 +19,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     private readonly LinkedList<Entry> _entries = new();
     private readonly Dictionary<Slot, LinkedListNode<Entry>> _batches = []; // the batches in _entries
     private readonly Signal _signal = new();
+    private Entry? _held; // a new certificate, which is not in _entries yet
     private long _bytes;
     private int _others;
     private Slot? _writing; // the batch that was taken last, until the writer comes back for more
@@ -49,6 +50,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
 
             _entries.Clear();
             _batches.Clear();
+            _held = null;
             _bytes = 0;
             _others = 0;
             _writing = null;
@@ -58,20 +60,34 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     /// <summary>Adds a frame without a body; dropped when the witness reads nothing: such frames are sent again by themselves.</summary>
     public void Add(IPublishRequest frame)
     {
-        AddOther(new Entry(frame, null, null));
+        lock (_gate)
+        {
+            ReleaseHeld();
+            AddOther(new Entry(frame, null, null));
+        }
+
         _signal.Set();
     }
 
     /// <summary>Adds a new certificate. If a batch may carry it, it waits for the next frame or for <see cref="Flush"/>.</summary>
-    public void AddHandOver(CertifiedFrame frame, StreamId stream)
+    /// <returns>Whether it has replaced an earlier one of its stream that still waited.</returns>
+    public bool AddHandOver(CertifiedFrame frame, StreamId stream)
     {
         lock (_gate)
         {
-            AddOther(new Entry(frame, null, null) { CarriedBy = stream });
+            bool replaces = _held?.CarriedBy == stream;
+            if (!replaces)
+            {
+                ReleaseHeld();
+            }
+
+            _held = _isOpen ? new Entry(frame, null, null) { CarriedBy = stream } : null;
             if (!_mayCarry)
             {
-                _signal.Set();
+                Flush();
             }
+
+            return replaces;
         }
     }
 
@@ -79,6 +95,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     {
         lock (_gate)
         {
+            ReleaseHeld();
             if (_entries.Count > 0)
             {
                 _signal.Set();
@@ -90,13 +107,19 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     /// <param name="frame">The batch; its body's owner is a <see cref="SharedBody"/>, and is shared by this call when it is added.</param>
     /// <param name="slot">Its slot.</param>
     /// <param name="isCovered">Whether a batch in the queue is covered by now.</param>
-    public void Add(BatchFrame frame, Slot slot, Predicate<Slot> isCovered)
+    /// <param name="mayPass">Whether a new certificate of its stream goes on waiting.</param>
+    public void Add(BatchFrame frame, Slot slot, Predicate<Slot> isCovered, bool mayPass = false)
     {
         lock (_gate)
         {
             if (!_isOpen || slot == _writing || _batches.ContainsKey(slot))
             {
                 return;
+            }
+
+            if (!mayPass || _held?.CarriedBy != slot.Stream || frame.Batch.Body.Length > CarrierBytesMax)
+            {
+                ReleaseHeld();
             }
 
             _batches.Add(slot, _entries.AddLast(new Entry(frame, slot, ((SharedBody)frame.Batch.BodyOwner!).Share())));
@@ -160,15 +183,21 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
         }
     }
 
+    private void ReleaseHeld()
+    {
+        if (_held is not null)
+        {
+            AddOther(_held);
+            _held = null;
+        }
+    }
+
     private void AddOther(Entry entry)
     {
-        lock (_gate)
+        if (_isOpen && _others < OthersMax)
         {
-            if (_isOpen && _others < OthersMax)
-            {
-                _others++;
-                _entries.AddLast(entry);
-            }
+            _others++;
+            _entries.AddLast(entry);
         }
     }
 
