@@ -44,6 +44,11 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
             new BatchFrame(new SignedBatch(Statement.Bytes, Statement.Signature, Bytes(300, 2))) { HandOver = new(Certificate, []) },
             4,
             new V1.Batch { Statement = Of(209, 40), Signature = Of(64, 50), Body = Of(300, 2), Certificate = Of(176, 20) }),
+        new(
+            "batch_with_deferred_certificate",
+            new BatchFrame(new SignedBatch(Statement.Bytes, Statement.Signature, Bytes(300, 2))) { DefersCertificate = true },
+            4,
+            new V1.Batch { Statement = Of(209, 40), Signature = Of(64, 50), Body = Of(300, 2), DefersCertificate = true }),
         new("certified", new CertifiedFrame(Certificate, [Statement, Longest]), 5, new V1.Certified { Certificate = Of(176, 20), Statements = { Generated(Statement), Generated(Longest) } }),
         new("certified_alone", new CertifiedFrame(Certificate, []), 5, new V1.Certified { Certificate = Of(176, 20) }),
         new("acks", new AcksFrame(Bundle), 6, new V1.Acks { Bundle = Of(210, 30) }),

@@ -54,6 +54,9 @@ internal sealed class BatchInput(VerifiedBatch batch) : CoreInput
 
     public BatchUse Use { get; init; }
 
+    /// <summary>P5: its certificate will probably come with a later batch.</summary>
+    public bool IsCertificateLate { get; set; }
+
     public override void Apply(WitnessRole role, WitnessEffects effects)
     {
         switch (Use)

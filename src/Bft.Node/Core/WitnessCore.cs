@@ -15,8 +15,8 @@ internal sealed class WitnessCore
     /// <summary>Largest commit that the core performs itself when nothing waits. Unit: bytes.</summary>
     private const long OwnCommitBytesMax = 256 * 1024;
 
-    /// <summary>The peers' acks of such a commit wait so long for the publisher's certificate, which may come with the next batch.</summary>
-    private const int HoldMilliseconds = 16;
+    /// <summary>The peers' acks of such a commit wait so long for the publisher's certificate. For a late one, the driver's ticks set the limit.</summary>
+    private const int HoldMilliseconds = 4;
 
     private readonly WitnessDriver _driver;
     private readonly CoreMailbox _mailbox;
@@ -32,6 +32,7 @@ internal sealed class WitnessCore
     private long _openSince; // when the first batch of the next commit came; 0 if none has
     private long _sealedSince;
     private bool _isCommitUnderWay;
+    private bool _isCertificateLate;
 
     public WitnessCore(WitnessDriver driver, CoreMailbox mailbox)
     {
@@ -154,7 +155,7 @@ internal sealed class WitnessCore
             }
         }
 
-        _tellAt = !_driver.IsHoldingAcks ? long.MaxValue
+        _tellAt = !_driver.IsHoldingAcks || _isCertificateLate ? long.MaxValue
             : _tellAt == long.MaxValue ? Stopwatch.GetTimestamp() + (Stopwatch.Frequency * HoldMilliseconds / 1000)
             : _tellAt;
         _ticks.Plan(_driver.TicksUntilDue);
@@ -168,6 +169,11 @@ internal sealed class WitnessCore
         if (input is CertificateInput certificate && !_driver.IsStored(certificate.Slot))
         {
             Instruments?.Backlog.OnCertificate(certificate.Slot);
+        }
+
+        if (input is BatchInput batch)
+        {
+            _isCertificateLate = batch.IsCertificateLate;
         }
 
         int unflushed = _driver.UnflushedBatches;

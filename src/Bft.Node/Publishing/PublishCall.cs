@@ -149,6 +149,7 @@ internal sealed class PublishCall(
             CertifiedFrame? handOver = (asked.Frame as BatchFrame)?.HandOver;
             first = handOver is null ? null : Validate(handOver);
             last = Validate(asked.Frame);
+            (last as BatchInput)?.IsCertificateLate = handOver is not null || asked.Frame is BatchFrame { DefersCertificate: true };
         }
         finally
         {

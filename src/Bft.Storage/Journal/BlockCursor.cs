@@ -39,10 +39,14 @@ internal sealed class BlockCursor(IDiskFile file, long segment, BlockCursor.Buff
     /// <value>True if the fault cannot come from a write that a crash tore: a sound header that does not follow from the block before.</value>
     public bool IsMisplaced { get; private set; }
 
+    /// <summary>After an unsuccessful <see cref="TryAdvance"/>: whether no header was ever written there.</summary>
+    public bool IsBeforeFiller { get; private set; }
+
     /// <exception cref="JournalMismatchException">A sound header of another format version.</exception>
     public bool TryAdvance()
     {
         int got = file.Read(End, _headerBytes);
+        IsBeforeFiller = Prefill.IsFiller(_headerBytes.AsSpan(0, got));
         if (BlockHeader.Parse(_headerBytes.AsSpan(0, got), Name, out uint chain) is not { } header)
         {
             Fault = "the block header is missing or damaged.";

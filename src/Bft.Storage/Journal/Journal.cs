@@ -127,7 +127,7 @@ public sealed class Journal : IDisposable
         ArgumentOutOfRangeException.ThrowIfLessThan(options.SegmentBytes, BlockHeader.Alignment, nameof(options));
         ArgumentOutOfRangeException.ThrowIfLessThan(options.OpenSegmentsMax, 1, nameof(options));
 
-        SegmentWriter writer = new(disk, Math.Min(options.ReservedBytes, options.SegmentBytes), options.CachedBytes);
+        SegmentWriter writer = new(disk, Math.Min(options.ReservedBytes, options.SegmentBytes), options.CachedBytes, new Prefill(options.SegmentBytes));
         try
         {
             RecoveredJournal found = JournalRecovery.Run(disk, writer, replay, options.NewId);

@@ -153,7 +153,7 @@ internal sealed class JournalRecovery(IDisk disk, SegmentWriter writer, IJournal
             while (cursor.TryAdvance());
 
             ThrowIfDurableBlocksFollow(cursor);
-            _wasTailCut |= file.Length > cursor.End;
+            _wasTailCut |= file.Length > cursor.End && !cursor.IsBeforeFiller;
             bool isProven = cursor.Header.Mark < proven;
             bool isSound = isProven || cursor.AreBodiesSound();
 #if PLANTED

@@ -5,7 +5,7 @@ namespace Bft.Storage;
 /// The page cache forgets what lies more than <c>cachedBytes</c> behind, and its pages are written next. Otherwise every 4 KiB take a new page, which in a virtual machine that returns free
 /// memory costs a fault of the host (measured: 2.8 ns a byte instead of 0.4).
 /// </remarks>
-internal sealed class SegmentWriter(IDisk disk, long reservedBytes, long cachedBytes) : IDisposable
+internal sealed class SegmentWriter(IDisk disk, long reservedBytes, long cachedBytes, Prefill prefill) : IDisposable
 {
     private const long ForgetStep = 4L << 20; // three system calls for each commit would be too many
 
@@ -25,7 +25,10 @@ internal sealed class SegmentWriter(IDisk disk, long reservedBytes, long cachedB
             Begin(segment);
         }
 
-        _file!.Write(offset, pieces);
+        long written = pieces.Sum(piece => (long)piece.Length);
+        _end = offset + written;
+        ReadOnlyMemory<byte> filler = prefill.After(offset, _end);
+        _file!.Write(offset, filler.IsEmpty ? pieces : [.. pieces, filler]);
 #if PLANTED
         try
         {
@@ -42,8 +45,12 @@ internal sealed class SegmentWriter(IDisk disk, long reservedBytes, long cachedB
             disk.FlushDirectory();
         }
 
-        long written = pieces.Sum(piece => (long)piece.Length);
-        _end = offset + written;
+        if (filler.Length >= BlockHeader.Alignment)
+        {
+            // The cache may hold the filler as one large page, all of which each later write would count as changed.
+            _file.Forget(offset, written + filler.Length);
+        }
+
         _behind += written;
         if (_behind >= cachedBytes + ForgetStep)
         {
@@ -59,6 +66,12 @@ internal sealed class SegmentWriter(IDisk disk, long reservedBytes, long cachedB
         {
             // What the last segment reserved and did not use is given back. It needs no flush: opening would do it again.
             _file.Truncate(_end);
+            if (prefill.End > _end)
+            {
+                // Opening does not look at the segments before a checkpoint, and the scrub would take filler there for damage.
+                _file.Flush();
+            }
+
             _file.Dispose();
             _before.Enqueue((_segment, _end));
         }

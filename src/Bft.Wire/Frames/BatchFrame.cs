@@ -14,6 +14,9 @@ public sealed record BatchFrame(SignedBatch Batch) : IPublishRequest, IFetchRepl
     /// <summary>P5: a hand-over that travels with the batch. It means the same as that frame just before this one.</summary>
     internal CertifiedFrame? HandOver { get; init; }
 
+    /// <summary>P5: the publisher may hand this batch's certificate over late.</summary>
+    internal bool DefersCertificate { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Batch;
 
     void IFrame.Write(ref FieldWriter writer)
@@ -22,16 +25,18 @@ public sealed record BatchFrame(SignedBatch Batch) : IPublishRequest, IFetchRepl
         writer.Signature(2, Batch.Signature);
         writer.Bytes(3, Batch.Body.Span);
         writer.Bytes(4, HandOver is null ? default : HandOver.Certificate.Span);
+        writer.Flag(5, DefersCertificate);
     }
 
     internal static BatchFrame? Read(in ReadOnlySequence<byte> bytes)
     {
         ReadOnlySequence<byte> statement = default, signature = default, body = default, certificate = default;
+        bool defers = false;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
             _ = reader.Bytes(1, ref statement) || reader.Bytes(2, ref signature) || reader.Bytes(3, ref body)
-                || reader.Bytes(4, ref certificate);
+                || reader.Bytes(4, ref certificate) || reader.Flag(5, ref defers);
         }
 
         if (!reader.IsWhole
@@ -46,6 +51,7 @@ public sealed record BatchFrame(SignedBatch Batch) : IPublishRequest, IFetchRepl
         return new BatchFrame(new SignedBatch(statementBytes, value, owner?.Memory ?? default, owner))
         {
             HandOver = handedOver.IsEmpty ? null : new CertifiedFrame(handedOver, []),
+            DefersCertificate = defers,
         };
     }
 }

@@ -80,16 +80,45 @@ public sealed class CarriedHandOverTests
         Assert.Same(Certificate, await next);
     }
 
+    [Fact]
+    public async Task P5_a_batch_may_pass_a_certificate_which_the_next_one_replaces()
+    {
+        _queue.AddHandOver(new CertifiedFrame(new byte[101], []), Stream);
+        AddBatch(Stream, 100, mayPass: true);
+        Assert.Null(Assert.IsType<BatchFrame>(await TakeAsync()).HandOver);
+
+        _queue.AddHandOver(Certificate, Stream);
+        _queue.Flush();
+
+        Assert.Same(Certificate, await TakeAsync());
+        Assert.Null(_queue.TryTake());
+    }
+
+    [Fact]
+    public async Task P5_nothing_else_passes_a_certificate()
+    {
+        CertifiedFrame other = new(new byte[101], []);
+        _queue.AddHandOver(Certificate, Stream);
+        _queue.Add(other);
+        Assert.Same(Certificate, await TakeAsync());
+        Assert.Same(other, await TakeAsync());
+
+        _queue.AddHandOver(Certificate, Stream);
+        AddBatch(default, 100, mayPass: true);
+        await AssertApartAsync();
+    }
+
     private async Task AssertApartAsync()
     {
         Assert.Same(Certificate, await TakeAsync());
         Assert.Null(Assert.IsType<BatchFrame>(await TakeAsync()).HandOver);
     }
 
-    private void AddBatch(StreamId stream, int bytes)
+    private void AddBatch(StreamId stream, int bytes, bool mayPass = false)
     {
         using SharedBody body = SharedBody.Rent(bytes);
-        _queue.Add(new BatchFrame(new SignedBatch(default, default, body.Memory, body)), new Slot(stream, new Sequence(1)), _ => false);
+        BatchFrame frame = new(new SignedBatch(default, default, body.Memory, body));
+        _queue.Add(frame, new Slot(stream, new Sequence(1)), _ => false, mayPass);
     }
 
     private async Task<IPublishRequest> TakeAsync() =>

@@ -20,7 +20,7 @@ public sealed class SegmentWriterTests : IDisposable
         const int Blocks = (5 * SegmentBlocks) + 7;
         const int StepBlocks = 16; // 4 MiB
         CountingDisk disk = new(FileDisk.At(_directory.Root));
-        using SegmentWriter writer = new(disk, SegmentBlocks * Block, cachedBlocks * Block);
+        using SegmentWriter writer = new(disk, SegmentBlocks * Block, cachedBlocks * Block, new Prefill(SegmentBlocks * Block));
 
         for (int i = 0; i < Blocks; i++)
         {

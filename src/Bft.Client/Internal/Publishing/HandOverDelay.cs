@@ -15,7 +15,7 @@ internal sealed class HandOverDelay(int windowSlots)
     private static readonly TimeSpan NextBatchWait = TimeSpan.FromMilliseconds(2);
 
     /// <summary>The witnesses must have stored the certificate before they give up and exchange their acks (W7).</summary>
-    private static readonly TimeSpan DelayMax = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan DelayMax = TimeSpan.FromMilliseconds(16);
 
     private TimeSpan _certifiedAt;
     private TimeSpan _certifyTime;
@@ -26,6 +26,9 @@ internal sealed class HandOverDelay(int windowSlots)
 
     /// <summary>When the certificate must leave. Null if none waits.</summary>
     public TimeSpan? Deadline { get; private set; }
+
+    /// <summary>Whether the certificate of the batch that leaves next may wait.</summary>
+    public bool IsDeferring => _inRow >= InRowMin;
 
     /// <summary>Whether the batch that leaves next goes without the certificate, which its own will replace.</summary>
     public bool MayPass { get; private set; }
@@ -44,7 +47,7 @@ internal sealed class HandOverDelay(int windowSlots)
             _passes = 0;
         }
 
-        TimeSpan wait = _wasAwaited && _inRow >= InRowMin ? NextBatchWait : TimeSpan.Zero;
+        TimeSpan wait = _wasAwaited && IsDeferring ? NextBatchWait : TimeSpan.Zero;
         Deadline = now + wait < _latest ? now + wait : _latest;
         MayPass = false;
     }
@@ -57,7 +60,7 @@ internal sealed class HandOverDelay(int windowSlots)
         bool isPrompt = _wasAwaited && (Deadline is not null || (2 * gap < _certifyTime && gap < NextBatchWait));
         _inRow = isPrompt ? Math.Min(_inRow + 1, InRowMin) : 0;
         _wasAwaited = false;
-        MayPass = Deadline is not null && _inRow >= InRowMin && now + _certifyTime < _latest && ++_passes <= windowSlots / 4;
+        MayPass = Deadline is not null && IsDeferring && now + _certifyTime < _latest && ++_passes <= windowSlots / 4;
         if (Deadline is not null)
         {
             Deadline = MayPass ? _latest : now;

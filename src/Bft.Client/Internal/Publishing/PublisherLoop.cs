@@ -295,7 +295,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
             (_sent, _sentAt) = (slot, Stopwatch.GetTimestamp());
         }
 
-        _queues[to.Value]!.Add(batch, slot, _driver.IsCovered, _handOver.MayPass);
+        BatchFrame frame = _handOver.IsDeferring ? batch with { DefersCertificate = true } : batch;
+        _queues[to.Value]!.Add(frame, slot, _driver.IsCovered, _handOver.MayPass);
     }
 
     void IPublisherOutputs.Shown(WitnessIndex by, Slot tip) => _queues[by.Value]!.DropUpTo(tip);
