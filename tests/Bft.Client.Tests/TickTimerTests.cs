@@ -64,6 +64,23 @@ public sealed class TickTimerTests : IDisposable
         Assert.Equal(0, schedule.Take(60_000));
     }
 
+    [Fact]
+    public void A_timer_that_fires_in_the_middle_of_a_turn_is_set_again()
+    {
+        ManualClock clock = new();
+        int wakeUps = 0;
+        using TickTimer timer = new(clock, () => wakeUps++);
+        timer.Take();
+        timer.Plan(1);
+
+        timer.Take();
+        clock.Pass(TickSchedule.TickMs);
+        timer.Plan(1);
+        clock.Pass(1);
+
+        Assert.Equal(2, wakeUps);
+    }
+
     private void Turn()
     {
         _turns++;
@@ -101,20 +118,19 @@ public sealed class TickTimerTests : IDisposable
         private sealed class Timer(ManualClock clock, Action callback) : ITimer
         {
             private long _dueMs;
-            private long _periodMs;
 
             public void OnTime(long nowMs)
             {
-                if (nowMs == _dueMs)
+                if (nowMs >= _dueMs)
                 {
-                    _dueMs += _periodMs;
+                    _dueMs = long.MaxValue;
                     callback();
                 }
             }
 
             public bool Change(TimeSpan dueTime, TimeSpan period)
             {
-                (_dueMs, _periodMs) = (clock._nowMs + (long)dueTime.TotalMilliseconds, (long)period.TotalMilliseconds);
+                _dueMs = dueTime == Timeout.InfiniteTimeSpan ? long.MaxValue : clock._nowMs + (long)dueTime.TotalMilliseconds;
                 return true;
             }
 

@@ -34,13 +34,7 @@ internal sealed class TickTimer : IDisposable
     /// <summary>Returns the ticks that the driver must get before the next input.</summary>
     public int Take()
     {
-        if (_hasFired)
-        {
-            _hasFired = false;
-            _reachedMs = Math.Min(_setForMs, NowMs + (TickSchedule.TickMs / 4));
-            _setForMs = long.MaxValue;
-        }
-
+        NoteFiring();
         return _schedule.Take(NowMs);
     }
 
@@ -49,6 +43,8 @@ internal sealed class TickTimer : IDisposable
     /// <param name="within">A deadline of the loop itself.</param>
     public void Plan(int ticksUntilDue, TimeSpan? within = null)
     {
+        // The turn may have consumed the wake-up of a timer that fired after Take.
+        NoteFiring();
         _schedule.Plan(ticksUntilDue);
         long dueMs = within is { } time ? Math.Min(_schedule.DueMs, NowMs + (long)time.TotalMilliseconds + 1) : _schedule.DueMs;
 
@@ -61,4 +57,14 @@ internal sealed class TickTimer : IDisposable
     }
 
     public void Dispose() => _timer.Dispose();
+
+    private void NoteFiring()
+    {
+        if (_hasFired)
+        {
+            _hasFired = false;
+            _reachedMs = Math.Min(_setForMs, NowMs + (TickSchedule.TickMs / 4));
+            _setForMs = long.MaxValue;
+        }
+    }
 }

@@ -20,7 +20,7 @@ public sealed class PlanSizingTests : IDisposable
     public async Task Amounts_and_costs_are_given_for_a_witness_and_for_the_cluster()
     {
         double body = Given.Cluster().BodyBytesPerMessage;
-        StageCosts costs = Given.Costs with { DiskBytesPerByte = 1, DiskBytesPerBatch = 1_000_000 - body };
+        StageCosts costs = Given.Costs with { DiskBytesPerByte = 1_000_000 / body, DiskBytesPerBatch = 0 };
         BftResult result = await RunAsync(
             $"{Tiered} --read-back 1TB --outage 10h --price-storage 0.02 --price-egress 10/TB --price-put 1 --json",
             costs);
@@ -38,7 +38,7 @@ public sealed class PlanSizingTests : IDisposable
         Assert.Equal(JsonValueKind.Null, storage[0].GetProperty("getCostPerMonth").ValueKind);
 
         JsonElement tiering = Assert.Single(EventsOf(result, "tiering"));
-        Assert.Equal(449_280_000, Number(tiering, "indexMemoryBytes"), 1.0); // 8,640,000 batches · 52
+        Assert.Equal(38_954_432, Number(tiering, "indexMemoryBytes"), 1.0); // 32 MiB, and 320 bytes for 512 of 8,640,000 batches
         Assert.Equal(982_446_080, Number(tiering, "diskBytes"), 1.0); // 80 MiB, and twice the index
         Assert.Equal(36_982_446_080, Number(tiering, "outageDiskBytes"), 1.0);
     }

@@ -28,14 +28,25 @@ public sealed class StorageClockTests
     public void The_time_between_two_boots_is_shown_but_proves_no_age()
     {
         StorageClock before = Start();
-        Run(60_000);
+        Run(600_000);
         before.OnSecond();
         _host.Wait(Day);
         _host.Reboot();
         StorageClock clock = Start();
 
-        Assert.Equal(Day + 59_000, clock.AgeOf(2000));
-        Assert.InRange(clock.LeastAgeOf(2000), 45_000, 59_000);
+        Assert.Equal(Day + 599_000, clock.AgeOf(2000));
+        Assert.InRange(clock.LeastAgeOf(2000), 585_000, 599_000);
+    }
+
+    [Fact]
+    public async Task A_clean_stop_saves_the_proven_time()
+    {
+        StorageClock before = Start();
+        Run(60_000);
+        await before.RunAsync(new Signal(), new CancellationToken(canceled: true));
+        _host.Reboot();
+
+        Assert.InRange(Start().LeastAgeOf(2000), 45_000, 59_000);
     }
 
     [Fact]

@@ -163,7 +163,7 @@ public sealed class ClosedFileDamageTests(ITestOutputHelper output) : IDisposabl
 
     private static IEnumerable<(int From, ulong Mark)> CommitsOf(byte[] bytes)
     {
-        for (int from = 0; from < bytes.Length; from = (int)BlockHeader.Aligned(EndOf(bytes, from)))
+        for (int from = 0; from < bytes.Length && !Prefill.IsFiller(bytes.AsSpan(from)); from = (int)BlockHeader.Aligned(EndOf(bytes, from)))
         {
             yield return (from, BlockHeader.Parse(bytes.AsSpan(from), "", out _)!.Value.Mark);
         }

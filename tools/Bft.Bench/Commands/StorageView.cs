@@ -71,7 +71,7 @@ internal sealed class StorageView(Session session)
         }
 
         session.Say($"The index is that of {Text(storage.BatchesPerSecond)} batches/s. Fewer, larger batches need less.");
-        session.Say($"Without retainHistoryAge, each of its two copies on the disk keeps growing by {Bytes(storage.IndexBytesPerMonth)} in 30 days.");
+        session.Say($"Without retainHistoryAge, its two copies each grow by {Bytes(storage.IndexBytesPerMonth)} in 30 days.");
         session.Say(storage.Tiering.IsScrubbed
             ? $"The scrub reads every object once in 30 days, which is {Bytes(storage.ScrubBytesPerSecond)}/s."
             : "The scrub is off, so damage to an object is found only when it is read.");

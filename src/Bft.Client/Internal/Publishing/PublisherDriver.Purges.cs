@@ -78,7 +78,8 @@ internal sealed partial class PublisherDriver
         if (_role is { } role && _recovery.IsClosed(role.Header.Incarnation))
         {
             // Unlike after "full", a new incarnation is sure to help, so it does not wait for a timeout.
-            (_callForNew, _newNotBefore) = (RefusalReason.Retired, 0);
+            _callForNew = RefusalReason.Retired;
+            _backoff.EndWait();
             BeginAgain();
             _recovery.OnClosed(closed, purged);
         }

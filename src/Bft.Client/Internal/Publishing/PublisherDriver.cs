@@ -32,6 +32,7 @@ internal sealed partial class PublisherDriver
     private readonly Queue<(VerifiedBatch Batch, object? Ticket)> _inFlight = new();
     private readonly RefusedBatches _unfinished = new(); // what this run has left uncertified, in case it is refused
     private readonly ISignatureScheme _scheme;
+    private readonly IncarnationBackoff _backoff;
     private Committee _committee;
     private PublishReplies[] _replies;
     private AckVerifier _tipVerifier;
@@ -43,8 +44,6 @@ internal sealed partial class PublisherDriver
     private WitnessSet _notAdmitting;
     private long _nowMs;
     private long _ticks;
-    private long _newNotBefore;
-    private int _fullWaitTicks; // 0 unless "full" has caused a new incarnation since the last covered batch
     private long _sayAt;
     private ulong _durableEnd; // of the current stream, in the journal
     private volatile Progress? _progress;
@@ -70,6 +69,7 @@ internal sealed partial class PublisherDriver
         _random = random;
         _nowMs = nowMs;
         _sayAt = patience.ResendFirstTicks;
+        _backoff = new IncarnationBackoff(patience.RetiredTicks);
         _outputs = outputs;
         Adopt(committee);
         _recovery = new PublisherRecovery(committee, topic, signer, scheme, patience, journal, _tipVerifier, outputs);
@@ -512,7 +512,7 @@ internal sealed partial class PublisherDriver
 
         _covered = covered[^1].Certificate;
         _recovery.OwnTip = Reuse == StreamReuse.None ? null : (Role.Header, _covered);
-        _fullWaitTicks = 0;
+        _backoff.OnCovered();
     }
 
     private void Abandon(PublishException reason)
@@ -553,7 +553,7 @@ internal sealed partial class PublisherDriver
     /// <summary>P6: what is not certified is published again in a new incarnation, and finished in the old one beside it; not twice in one time-out, for "full" is not helped by many.</summary>
     private void BeginAgain()
     {
-        if (_callForNew is not { } reason || _ticks < _newNotBefore || OpenRole is null)
+        if (_callForNew is not { } reason || OpenRole is null || !_backoff.TryBegin(_ticks, isFull: reason == RefusalReason.Full))
         {
             return;
         }
@@ -561,7 +561,6 @@ internal sealed partial class PublisherDriver
         PublisherRole old = Role;
         (VerifiedBatch Batch, object? Ticket)[] again = [.. _inFlight];
         _callForNew = null;
-        _newNotBefore = _ticks + Math.Max(_patience.RetiredTicks, reason == RefusalReason.Full ? NextFullWait() : 0);
         foreach ((VerifiedBatch batch, _) in again)
         {
             ((SharedBody)batch.BodyOwner!).Share();
@@ -583,13 +582,6 @@ internal sealed partial class PublisherDriver
             _inFlight.Dequeue();
         }
     }
-
-    /// <summary>
-    /// W11: full witnesses make room at different moments within 30 s. A publisher with a shorter timeout could get each
-    /// witness's acks in another incarnation for ever, so its wait doubles up to the default.
-    /// </summary>
-    private int NextFullWait() =>
-        _fullWaitTicks = Math.Min(Math.Max(2 * _fullWaitTicks, _patience.RetiredTicks), PublisherPatience.Default.RetiredTicks);
 
     private void PublishAgain(VerifiedBatch batch, object? ticket)
     {

@@ -543,7 +543,13 @@ internal sealed partial class ReceiverDriver
 
         if (_effects.Fork is { } fork)
         {
-            _outputs.Forked(fork, EvidenceOf(fork));
+            List<VerifiedEvidence> evidence = ForkEvidence.Of(fork, _committee, _scheme);
+            foreach (VerifiedEvidence one in evidence)
+            {
+                _outputs.Notify(new EvidenceSeen(one));
+            }
+
+            _outputs.Forked(fork, evidence);
         }
 
         if (_effects.Ignored.Contains(ReceiverIgnored.TooManyStreams))
@@ -587,21 +593,5 @@ internal sealed partial class ReceiverDriver
                 Close(link, what);
             }
         }
-    }
-
-    private List<VerifiedEvidence> EvidenceOf(Fork fork)
-    {
-        EvidenceVerifier verifier = new(_committee, _scheme);
-        List<VerifiedEvidence> evidence = [];
-        foreach (Evidence claim in fork.ToEvidence(_committee))
-        {
-            if (verifier.TryVerify(claim, out VerifiedEvidence? verified, out _))
-            {
-                evidence.Add(verified);
-                _outputs.Notify(new EvidenceSeen(verified));
-            }
-        }
-
-        return evidence;
     }
 }
