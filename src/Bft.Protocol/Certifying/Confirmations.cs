@@ -30,7 +30,7 @@ public sealed class Confirmations(Predicate<WitnessSet> isEnough)
     private int _walkTurn;
 
     /// <summary>No batch has been asked about lately.</summary>
-    public bool IsIdle => _order.Count + _unasked.Count + _asked.Count + _wanted.Count == 0;
+    internal bool IsIdle => _order.Count + _unasked.Count + _asked.Count + _wanted.Count == 0;
 
     /// <summary>Tells whether a batch is confirmed. If it is not, a question about it is sent.</summary>
     public bool Await(BatchRef batch)

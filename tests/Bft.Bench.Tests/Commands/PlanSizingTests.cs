@@ -19,10 +19,11 @@ public sealed class PlanSizingTests : IDisposable
     [Fact]
     public async Task Amounts_and_costs_are_given_for_a_witness_and_for_the_cluster()
     {
-        double body = Given.Cluster().BodyBytesPerMessage;
-        StageCosts costs = Given.Costs with { DiskBytesPerByte = 1_000_000 / body, DiskBytesPerBatch = 0 };
+        double body = Given.Cluster(size: 900_000).BodyBytesPerMessage;
+        StageCosts costs = Given.Costs with { DiskBytesPerByte = 1, DiskBytesPerBatch = 1_000_000 - body };
         BftResult result = await RunAsync(
-            $"{Tiered} --read-back 1TB --outage 10h --price-storage 0.02 --price-egress 10/TB --price-put 1 --json",
+            "--cores 2 --rate 1 --size 900000 --retention 100 --local-bytes 80MiB --read-back 1TB --outage 10h "
+                + "--price-storage 0.02 --price-egress 10/TB --price-put 1 --json",
             costs);
 
         Assert.Equal((0, ""), (result.ExitCode, result.Error));

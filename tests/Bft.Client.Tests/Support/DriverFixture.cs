@@ -154,7 +154,7 @@ public abstract class DriverFixture : IDisposable
 
         public void Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => (Fork, Evidence) = (fork, evidence);
 
-        public void Refused(string why, bool isOutOfCalls) => RefusedWhy = why;
+        public void Refused(string why, bool isOutOfCalls = false) => RefusedWhy = why;
 
         public void Notify(ClientNotice notice)
         {

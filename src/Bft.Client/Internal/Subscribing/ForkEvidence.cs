@@ -1,6 +1,5 @@
 using Bft.Crypto;
 using Bft.Protocol.Membership;
-using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
 
