@@ -20,7 +20,6 @@ internal sealed class HostFeed : IHostEvents
 
     // bound: the messages in flight, since it is emptied whenever there are none
     private readonly Dictionary<MessagePosition, Routing> _outcomes = [];
-    private readonly List<(CertifiedBatch Batch, int Index)> _confirmedEarly = []; // bound: one for each stream of the gateway
     private TopicFeed? _feed;
     private FeedReader? _reader;
     private Cursor? _end; // of the topic at this start
@@ -32,6 +31,7 @@ internal sealed class HostFeed : IHostEvents
         (_hub, _mapping, Options) = (broker.Hub, broker.Mapping, options);
         Host = new VirtualHost(WireText.FromUnicode(options.Name), Topic, broker.State.Store, broker.Budget, this);
         Fetcher = new ContentFetcher(_hub, this, _mapping);
+        EarlyConfirms = new EarlyConfirms(this, _hub);
         _hub.OnPurged += (kept, _) =>
         {
             if (kept.Topic == Topic)
@@ -48,6 +48,8 @@ internal sealed class HostFeed : IHostEvents
     public VirtualHost Host { get; }
 
     public ContentFetcher Fetcher { get; }
+
+    public EarlyConfirms EarlyConfirms { get; }
 
     /// <summary>Is set after each round of work, for those who wait for a queue or for the end of the recovery.</summary>
     public Signal Progress { get; } = new();
@@ -67,29 +69,6 @@ internal sealed class HostFeed : IHostEvents
     public bool HasRouted(CertifiedBatch batch, int index) =>
         Host.Streams.Position.Covers(batch.Header.Id, new CursorPosition(batch.Sequence, MessagesTaken: index + 1))
         || (_feed is null ? !MayRead : _feed.IsBarred || batch.Header.Incarnation.Counter <= _feed.PurgedUpTo);
-
-    /// <summary>A stream is routed in order, so only its highest such message is remembered.</summary>
-    public void OnConfirmedEarly(CertifiedBatch batch, int index)
-    {
-        int at = _confirmedEarly.FindIndex(one => one.Batch.Header.Id == batch.Header.Id);
-        if (at < 0)
-        {
-            _confirmedEarly.Add((batch, index));
-        }
-        else if ((_confirmedEarly[at].Batch.Sequence.Value, _confirmedEarly[at].Index).CompareTo((batch.Sequence.Value, index)) < 0)
-        {
-            _confirmedEarly[at] = (batch, index);
-        }
-    }
-
-    /// <summary>Completes when all that any client has had confirmed is in its queues. The caller must not hold the lock.</summary>
-    /// <remarks>It does not wait while the queues are full, because the caller may be the one who empties them.</remarks>
-    public Task WhenConfirmedAreRoutedAsync(CancellationToken cancellationToken)
-    {
-        (CertifiedBatch Batch, int Index)[] confirmed = _hub.StateLock.Locked(_confirmedEarly.ToArray);
-        return confirmed.Length == 0 ? Task.CompletedTask : _hub.StateLock.WaitUntilAsync(
-            Progress, () => Host.Room.IsFull || Array.TrueForAll(confirmed, one => HasRouted(one.Batch, one.Index)), cancellationToken);
-    }
 
     public Routing TakeOutcome(CertifiedBatch batch, int index) =>
         _outcomes.Count > 0 && _outcomes.Remove(new(batch.Header.Id, batch.Sequence, index), out Routing outcome)
@@ -202,7 +181,7 @@ internal sealed class HostFeed : IHostEvents
         }
 
         Trackers.RemoveWhere(tracker => !tracker.Settle());
-        _confirmedEarly.RemoveAll(one => HasRouted(one.Batch, one.Index));
+        EarlyConfirms.ForgetRouted();
 
         // The clock may have been set back.
         if (_tickAt <= Now || _tickAt > Now + TickMs)

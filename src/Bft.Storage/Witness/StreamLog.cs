@@ -14,6 +14,8 @@ namespace Bft.Storage;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StreamLog : IOfStream
 {
+    private const int UsualCertificateBytes = 512;
+
     private volatile CandidateTable _candidates = CandidateTable.None;
     private Queue<(VerifiedCertificate Certificate, StoredCertificate Stored, bool IsJump)>? _recorded; // bound: one group commit, or two; null when empty
     private readonly int _statementLength;
@@ -205,12 +207,13 @@ public sealed class StreamLog : IOfStream
     /// <summary>
     /// About how much of the journal the stream keeps from being deleted. For the thread that owns the journal.
     /// </summary>
-    internal long JournalBytes =>
-        StoredBytes + Candidates().Sum(candidate => (long)candidate.Slot.BodyLength + BlockHeader.Alignment);
+    internal long JournalBytes => BatchBytes + (_index.Certificates.Count * BlockHeader.Alignment)
+        + Candidates().Sum(candidate => (long)candidate.Slot.BodyLength + BlockHeader.Alignment);
 
-    /// <summary>The same without the batches above the tip. Any thread may read it.</summary>
-    internal long StoredBytes =>
-        BodyBytes + (_index.Slots.Count * 2 * _statementLength) + (_index.Certificates.Count * BlockHeader.Alignment);
+    /// <summary>About what the batches up to the tip take once they are compacted. Any thread may read it.</summary>
+    internal long StoredBytes => BatchBytes + (_index.Certificates.Count * UsualCertificateBytes);
+
+    private long BatchBytes => BodyBytes + (_index.Slots.Count * 2 * _statementLength);
 
     /// <summary>Returns about what a compaction would leave of <see cref="JournalBytes"/>.</summary>
     internal long CompactedBytes()

@@ -32,6 +32,27 @@ public sealed class EarlyConfirmTests
     }
 
     [Fact]
+    public async Task G3_a_consumer_that_comes_after_the_confirms_gets_the_higher_priority_first()
+    {
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
+        await using LocalGateway gateway = new(witnesses, "gw", options => options.WithAmqp("jobs"));
+        await gateway.StartAsync();
+        using RawAmqp sender = await gateway.OpenAmqpAsync();
+        await sender.DeclareAsync("q", ("x-max-priority", 5));
+        for (int round = 0; round < 5; round++)
+        {
+            using RawAmqp other = await gateway.OpenAmqpAsync();
+            await sender.ConfirmAsync(Publish("", "q", "low"));
+            await sender.ConfirmAsync(Publish("", "q", "high") with { Properties = [("priority", 5)] });
+            await other.CallAsync(1, new Command("basic.consume", ("queue", "q"), ("consumer-tag", "c"), ("no-ack", true)));
+
+            Assert.Equal("high", (await other.ExpectAsync(1, "basic.deliver")).Text());
+            Assert.Equal("low", (await other.ExpectAsync(1, "basic.deliver")).Text());
+            await other.CallAsync(1, new Command("basic.cancel", ("consumer-tag", "c")));
+        }
+    }
+
+    [Fact]
     public async Task G3_each_message_gets_one_answer_in_order_when_lone_ones_and_bursts_and_rejections_mix()
     {
         await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });

@@ -137,11 +137,11 @@ internal sealed class AmqpChannel
                 Send(Outbox.Begin(Method.AccessRequestOk).U16(1));
                 break;
             case >= Method.ExchangeDeclare and <= Method.QueueUnbind:
-                await _client.Feed.WhenConfirmedAreRoutedAsync(_client.Ended);
+                await _client.Feed.EarlyConfirms.WhenRoutedAsync(
+                    isShort: method is Method.ExchangeDeclare or Method.QueueDeclare, _client.Ended);
                 await _declaring.OnMethodAsync(method, arguments);
                 break;
             case Method.BasicGet:
-                await _client.Feed.WhenConfirmedAreRoutedAsync(_client.Ended);
                 await _consuming.GetAsync(arguments);
                 break;
             case >= Method.BasicQos and <= Method.BasicNack:

@@ -206,7 +206,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
             && message.Item.Certified?.Result is { } batch && !client.Feed.HasRouted(batch, message.Item.Index)
             && client.Host.IsSureToQueue(address) && Role.IsSafe(Role.Mark(Hub.Time.Moment)))
         {
-            client.Feed.OnConfirmedEarly(batch, message.Item.Index);
+            client.Feed.EarlyConfirms.Add(batch, message.Item.Index);
             message.IsConfirmed = true;
             _confirmedEarly++;
             Confirm(message, isMultiple: false);
