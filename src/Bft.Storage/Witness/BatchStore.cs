@@ -13,6 +13,8 @@ namespace Bft.Storage;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BatchStore(int pageRows = 512)
 {
+    internal const string MissingFile = "the file is missing.";
+
     /// <summary>Tips whose certificates are in memory: the ones that rose last, which are asked for most.</summary>
     private const int RecentTipsMax = 1024;
 
@@ -276,6 +278,12 @@ public sealed class BatchStore(int pageRows = 512)
             {
                 break;
             }
+        }
+
+        // A segment is dropped only when no index names it, so this file was missing at the start.
+        if (read.Status == JournalReadStatus.Dropped && position is { } named && !journal.Holds(named.Segment) && TryFind(part.Stream, out _))
+        {
+            read = new JournalRead(JournalReadStatus.Damaged, SegmentName.Of(named.Segment), named.Offset, MissingFile);
         }
 
         if (read.Status == JournalReadStatus.Damaged)

@@ -18,6 +18,7 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
 {
     private readonly Dictionary<long, long> _ends = []; // bound: the journal's segments
     private readonly Queue<long> _listed = new(); // the same
+    private Queue<long> _missing = new(); // bound: the segments that the index names
     private BlockCursor? _cursor;
     private (long Segment, ulong Mark) _before;
     private string? _fault;
@@ -32,6 +33,19 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
     /// <summary>Reads the next block.</summary>
     public Scrubbed Next()
     {
+        if (_ends.Count == 0)
+        {
+            FindEnds();
+        }
+
+        while (_missing.TryDequeue(out long missing))
+        {
+            if (StoredParts.Check(store, [missing]).GetValueOrDefault(missing) == JournalReadStatus.Damaged)
+            {
+                return new Scrubbed(BlockHeader.Bytes, missing, BatchStore.MissingFile);
+            }
+        }
+
         long segment = _cursor?.Segment ?? NextSegment();
         if (segment == 0)
         {
@@ -102,11 +116,6 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
 
     private long NextSegment()
     {
-        if (_ends.Count == 0)
-        {
-            FindEnds();
-        }
-
         // Years of a trickle make tens of thousands of files, which are too many to list for each of them.
         while (_listed.TryPeek(out long next) && (next <= Done || !journal.Holds(next) || journal.IsEvicted(next)))
         {
@@ -143,6 +152,8 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
                 }
             });
         }
+
+        _missing = new Queue<long>(_ends.Keys.Where(segment => !journal.Holds(segment)).Order());
 
         void Reach(long segment, long end) => _ends[segment] = Math.Max(end, _ends.GetValueOrDefault(segment));
     }

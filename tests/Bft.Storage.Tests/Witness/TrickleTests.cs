@@ -187,6 +187,27 @@ public sealed class TrickleTests : IDisposable
     }
 
     [Fact]
+    public void S2_an_old_segment_that_is_missing_at_the_start_is_damage_which_the_scrub_finds()
+    {
+        SimulatedDisk disk = new();
+        TestStream stream = _cluster.Stream();
+        long lost;
+        using (StoringWitness first = Open(disk))
+        {
+            Store(first, 200, stream);
+            lost = first.Log(stream).Index.Slots[0].Segment;
+        }
+
+        disk.Delete(SegmentName.Of(lost));
+        using StoringWitness witness = Open(disk, run: 2);
+        using Scrub scrub = new(disk, witness.Store.Journal!, witness.Store);
+
+        Assert.Equal(new Scrubbed(BlockHeader.Bytes, lost, "the file is missing."), scrub.Next());
+        Assert.True(witness.Store.Damages.Contains(new DamagedPart(stream.Id, Sequence.Zero)));
+        Assert.Equal(JournalReadStatus.Damaged, Assert.Throws<StoreDamageException>(() => CheckReads(witness, stream)).Reading.Status);
+    }
+
+    [Fact]
     public void S2_the_use_of_the_segments_is_what_a_count_of_all_rows_gives_under_retention_and_restarts()
     {
         SimulatedDisk disk = new();
