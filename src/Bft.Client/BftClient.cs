@@ -352,5 +352,7 @@ public sealed partial class BftClient : IBftClient
         }
     }
 
+    internal RoomRefusals RoomRefusals => _committees.RoomRefusals;
+
     internal void Notify(ClientNotice notice) => _options.OnNotice?.Invoke(notice);
 }

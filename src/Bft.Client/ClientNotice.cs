@@ -16,11 +16,7 @@ public sealed record WitnessReached(WitnessIndex Witness) : ClientNotice;
 /// <param name="Witness">The witness.</param>
 /// <param name="Reason">What went wrong.</param>
 /// <param name="IsReached">Whether the subscription still has another call open at this witness.</param>
-public sealed record WitnessLost(WitnessIndex Witness, string Reason, bool IsReached = false) : ClientNotice
-{
-    /// <summary>Whether the witness's last answer to the subscription was that it has no room for this key.</summary>
-    public bool IsFull { get; init; }
-}
+public sealed record WitnessLost(WitnessIndex Witness, string Reason, bool IsReached = false) : ClientNotice;
 
 /// <summary>
 /// A witness showed a TLS key that cluster.yaml does not pin. It has a new key, or the connection is intercepted.

@@ -95,11 +95,21 @@ internal sealed class Connection : IAsyncDisposable
         TimeSpan.FromMilliseconds(Math.Clamp((session.Get(AnswerTime) ?? AnswerTimeDefault).TotalMilliseconds, 100, 60_000));
 
     /// <summary>Creates a bus whose notices go to standard error. Their totals follow when the connection is disposed.</summary>
-    public MessageBus CreateBus(PublisherOptions? publishing = null) => Client.CreateBus(new BusOptions
+    public MessageBus CreateBus(PublisherOptions? publishing = null)
     {
-        Publishing = publishing ?? PublisherOptions.Default,
-        OnNotice = (_notices ??= new BusNoticeLimiter(notice => Session.Warn(notice.Description))).OnNotice,
-    });
+        BusNoticeLimiter notices = _notices ??= new BusNoticeLimiter(notice => Session.Warn(notice.Description));
+        return Client.CreateBus(new BusOptions { Publishing = publishing ?? PublisherOptions.Default, OnNotice = OnNotice });
+
+        void OnNotice(BusNotice notice)
+        {
+            if (notice.Kind == BusNoticeKind.NoRoom)
+            {
+                Watch.OnNoRoom();
+            }
+
+            notices.OnNotice(notice);
+        }
+    }
 
     /// <summary>A topic that some policy covers.</summary>
     /// <exception cref="CommandException">It is no topic's name, or no policy covers it.</exception>

@@ -36,9 +36,6 @@ internal sealed class Patience : IAsyncDisposable
     /// <summary>Asked now and then: whether nobody wants any more what is waited for.</summary>
     public Func<bool> IsUnwanted { get; init; } = static () => false;
 
-    /// <summary>Whether a witness that has no room for this key counts as reached.</summary>
-    public bool WaitsForRoom { get; init; }
-
     /// <summary>It was given up because nobody wants it.</summary>
     public bool WasUnwanted { get; private set; }
 
@@ -106,7 +103,7 @@ internal sealed class Patience : IAsyncDisposable
 
             // A quorum is not required, because a witness seems lost while its connection is full of a batch.
             bool isBusy = line?.IsBusy(waited, moved) == true && _watch.WasReached && _watch.KnownCause is null;
-            TimeSpan? limit = _watch.WasReached || (WaitsForRoom && _watch.WasFull) ? timeout : firstAnswer;
+            TimeSpan? limit = _watch.WasReached ? timeout : firstAnswer;
             if (_watch.IsHopeless || (waited > limit && !isBusy))
             {
                 Failure = _watch.WhyNothing(waited > limit ? limit.Value : waited, what);

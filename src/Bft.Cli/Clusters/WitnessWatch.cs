@@ -32,9 +32,6 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     /// <summary>Some witness answered at some time.</summary>
     public bool WasReached => Volatile.Read(ref _everReached) != 0 || (_wasAnswered |= Answering > 0);
 
-    /// <summary>Some witness has answered that it has no room for this key.</summary>
-    public bool WasFull { get; private set; }
-
     public ClientDirectory? Directory { get; set; }
 
     public int Quorum => Cluster.Committee.Size.Quorum;
@@ -91,7 +88,6 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
             case WitnessLost { IsReached: true }:
                 break;
             case WitnessLost lost:
-                WasFull |= lost.IsFull;
                 OnLost(lost.Witness.Value, lost.Reason);
                 break;
             case WrongPin wrong when IsNews(_wrongPins, wrong.Witness.Value, wrong.Seen.ToString()):
@@ -159,6 +155,9 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 break;
         }
     }
+
+    /// <summary>A worker waits because the witnesses have no room for it, so they have answered.</summary>
+    public void OnNoRoom() => Volatile.Write(ref _everReached, 1);
 
     /// <summary>Something was certified or delivered, so an earlier diagnosis no longer holds.</summary>
     public void OnProgress() => _notAcknowledging = null;

@@ -16,10 +16,7 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
     public async Task RunAsync(Connection connection, MessageBus bus, Topic topic)
     {
         await using Patience patience = new(
-            connection.Watch, session.Get(MessageLoop.Timeout), null, () => Volatile.Read(ref _busy) == 0, "no job arrived", session.Interrupted)
-        {
-            WaitsForRoom = true,
-        };
+            connection.Watch, session.Get(MessageLoop.Timeout), null, () => Volatile.Read(ref _busy) == 0, "no job arrived", session.Interrupted);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(patience.Token);
 
         // The command is killed when its time is over, so the consumer needs no timer of its own.

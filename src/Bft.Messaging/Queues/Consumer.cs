@@ -21,6 +21,7 @@ public sealed class Consumer : IAsyncDisposable
     private readonly GroupHold? _hold;
 #pragma warning restore CA2213
     private readonly RestoreCheck _restore;
+    private readonly RoomCheck _room;
     private readonly bool _awaitsHandlers;
     private readonly HashSet<Job> _delivered = []; // under the member's lock; bound: MaxAckPending
 #pragma warning disable CA2213 // A late caller may still read their tokens.
@@ -52,6 +53,7 @@ public sealed class Consumer : IAsyncDisposable
         _records = new RecordExchange(bus, streams, store, _shared);
         _purges = new PurgedJobs(streams, options, _shared);
         _restore = new RestoreCheck(bus.Client);
+        _room = new RoomCheck(bus.Client, topic);
         if (_hold is null && bus.Client.Cluster.NameOf(bus.Client.Identity) is { } name && bus.Client.IsKeptFor(topic, name))
         {
             bus.Report(BusNoticeKind.NotReleased, topic, null,
@@ -98,6 +100,7 @@ public sealed class Consumer : IAsyncDisposable
 
     private void End(Job job, Action<Dispatcher> end)
     {
+        _room.OnJob();
         _shared.Use(member =>
         {
             end(member.Dispatcher);
@@ -199,6 +202,12 @@ public sealed class Consumer : IAsyncDisposable
             if (_store is GroupTopic)
             {
                 _restore.ThrowIfRestored();
+            }
+
+            // Only a consumer with a handler tries again, and it does not interrupt a job for that.
+            if (_awaitsHandlers && _shared.Use(_ => _delivered.Count == 0))
+            {
+                _room.ThrowIfNoRoom();
             }
 
             _purges.Check();

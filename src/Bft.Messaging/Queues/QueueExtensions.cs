@@ -55,7 +55,9 @@ public static class QueueExtensions
         options ??= new ConsumeOptions();
         while (true)
         {
-            Consumer consumer = await OpenAsync(bus, topic, options, awaitsHandlers: true, cancellationToken).ConfigureAwait(false);
+            Task<Consumer> opening = OpenAsync(bus, topic, options, awaitsHandlers: true, cancellationToken);
+            await ReportNoRoomAsync(bus, topic, opening).ConfigureAwait(false);
+            Consumer consumer = await opening.ConfigureAwait(false);
             HandlerLoop loop = new(consumer, options, handler);
             try
             {
@@ -109,6 +111,21 @@ public static class QueueExtensions
                 known ?? Open(await bus.Client.FindGroupAsync(group, token).ConfigureAwait(false)), capacity);
 
         GroupTopic Open(string name) => new(bus.Client, publisher.Topic, name, isMember: false);
+    }
+
+    /// <summary>The opening reads the directory, and tries again by itself while the witnesses refuse that.</summary>
+    private static async Task ReportNoRoomAsync(MessageBus bus, string topic, Task opening)
+    {
+        while (!opening.IsCompleted)
+        {
+            if (RoomCheck.WhyNoRoom(bus.Client) is { } why)
+            {
+                bus.Report(BusNoticeKind.NoRoom, new Topic(topic), null, $"This worker waits, because {why}");
+                return;
+            }
+
+            await opening.WaitAsync(TimeSpan.FromSeconds(1)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
     }
 
     private static async Task<Consumer> OpenAsync(

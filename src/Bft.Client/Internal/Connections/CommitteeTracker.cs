@@ -47,6 +47,8 @@ internal sealed class CommitteeTracker : IDisposable
 
     public DirectoryFollower? Directory { get; set; }
 
+    public RoomRefusals RoomRefusals { get; } = new();
+
     public long BytesTransferred
     {
         get
@@ -166,6 +168,7 @@ internal sealed class CommitteeTracker : IDisposable
         {
             Committee = committee,
             OnLearned = Learn,
+            RoomRefusals = RoomRefusals,
             OnDirectory = (witness, digest) => Directory?.OnShown(witness, digest),
         };
         return new CommitteeView(cluster, session, [.. cluster.Witnesses.Select(ConnectionTo)], _replaced.Token);

@@ -22,8 +22,6 @@ internal sealed class FullWitnesses(int enough, long patience)
         _why = why;
     }
 
-    public bool Has(WitnessIndex witness) => _full.Contains(witness);
-
     public void OnOpened(WitnessIndex witness) => _full = _full.Without(witness);
 
     public void Clear() => _full = WitnessSet.Empty;

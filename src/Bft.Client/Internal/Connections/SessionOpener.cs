@@ -25,6 +25,8 @@ internal sealed class SessionOpener(ClusterId cluster, ISigner identity)
     /// <summary>Is told of a verified later committee that a witness shows.</summary>
     public Action<Committee>? OnLearned { get; init; }
 
+    public RoomRefusals? RoomRefusals { get; init; }
+
     /// <summary>Whether a witness has accepted a call.</summary>
     public bool WasOpened { get; private set; }
 
@@ -82,6 +84,11 @@ internal sealed class SessionOpener(ClusterId cluster, ISigner identity)
 
             await ReadAsync<WelcomeFrame, TReply>(call.ResponseStream, limit.Token).ConfigureAwait(false);
             WasOpened = true;
+        }
+        catch (RpcException refused) when (refused.StatusCode == StatusCode.ResourceExhausted)
+        {
+            RoomRefusals?.Add(route.Witness, CallFailures.Describe(refused));
+            throw;
         }
         catch (Exception) when (limit.Token.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {

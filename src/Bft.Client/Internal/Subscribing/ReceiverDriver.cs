@@ -483,7 +483,7 @@ internal sealed partial class ReceiverDriver
         if (reason is not null)
         {
             SubscriptionChannel other = channel == SubscriptionChannel.Bodies ? SubscriptionChannel.Tips : SubscriptionChannel.Bodies;
-            _outputs.Notify(new WitnessLost(witness, reason, LinkOf(witness, other)?.IsOpen == true) { IsFull = _full.Has(witness) });
+            _outputs.Notify(new WitnessLost(witness, reason, LinkOf(witness, other)?.IsOpen == true));
         }
 
         if (channel == SubscriptionChannel.Tips)

@@ -171,12 +171,11 @@ internal sealed class SubscribeSession(WitnessConnection connection, SessionOpen
         if (loop.IsOpen(this))
         {
             loop.OnOver(this);
+            driver.OnClosed(Witness, channel, reason, isRefusal);
             if (isFull)
             {
                 driver.OnFull(Witness, reason);
             }
-
-            driver.OnClosed(Witness, channel, reason, isRefusal);
         }
     }
 }

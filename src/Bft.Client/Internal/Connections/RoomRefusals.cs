@@ -1,0 +1,20 @@
+using System.Collections.Concurrent;
+using Bft.Protocol.Membership;
+
+namespace Bft.Client;
+
+/// <summary>Remembers when each witness last had no room for a call of this client's key. Any thread may use it.</summary>
+internal sealed class RoomRefusals
+{
+    private readonly ConcurrentDictionary<WitnessIndex, (long AtMs, string Reason)> _latest = new(); // bound: the members so far
+
+    public void Add(WitnessIndex witness, string reason) => _latest[witness] = (Environment.TickCount64, reason);
+
+    /// <summary>Returns a reason if f + 1 witnesses have refused within a time, so that the others are no quorum.</summary>
+    public string? Within(long milliseconds, CommitteeSize size)
+    {
+        long since = Environment.TickCount64 - milliseconds;
+        string[] reasons = [.. _latest.Where(one => one.Value.AtMs >= since).Select(one => one.Value.Reason)];
+        return reasons.Length >= size.OneCorrect ? reasons[0] : null;
+    }
+}
