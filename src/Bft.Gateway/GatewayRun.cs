@@ -283,7 +283,7 @@ internal sealed class GatewayRun(GatewayProcess process, StateMove? move)
         TimeSpan interval = hub.Options.IdleTime < TidyInterval ? hub.Options.IdleTime : TidyInterval;
         while (!hub.Stopping.IsCancellationRequested)
         {
-            await hub.Time.PauseAsync(interval, hub.Stopping);
+            await hub.Time.PauseAboutAsync(interval, hub.Stopping);
             hub.Publishers.CloseIdle(hub.Options.IdleTime);
             hub.Monitoring.ReportOmitted();
             api.Queues.CloseIdle();

@@ -71,7 +71,8 @@ internal sealed class LogQueue : TextWriter
     {
         while (!_lines.IsCompleted)
         {
-            _lines.TryTake(out string? line, RetryInterval);
+            // A line is dropped only while the queue is full or by this thread, so an endless wait misses none.
+            _lines.TryTake(out string? line, Dropped > _reported ? RetryInterval : Timeout.InfiniteTimeSpan);
             long unreported = Dropped - _reported;
             if (unreported > 0 && TryWrite(() => _reportDropped(_destination, unreported)))
             {

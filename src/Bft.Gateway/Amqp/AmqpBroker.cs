@@ -156,9 +156,10 @@ internal sealed class AmqpBroker
 
     private async Task TickAsync(CancellationToken cancellationToken)
     {
-        using PeriodicTimer timer = new(Tick, Hub.Time);
-        while (await timer.WaitForNextTickAsync(cancellationToken))
+        while (true)
         {
+            await Hub.Time.PauseAboutAsync(Tick, cancellationToken);
+            cancellationToken.ThrowIfCancellationRequested();
             UpdateBudget();
             ForAllClients(client => client.OnTick());
             using (Hub.StateLock.Enter())

@@ -33,7 +33,7 @@ internal sealed class StatusWriter(AmqpBroker broker)
         while (!stopping.IsCancellationRequested)
         {
             int bytes = await ReportAsync(isRunning: true, cancellationToken);
-            await _hub.Time.PauseAsync(TimeSpan.FromMilliseconds(Math.Max(IntervalMs, bytes / BytesPerMs)), stopping);
+            await _hub.Time.PauseAboutAsync(TimeSpan.FromMilliseconds(Math.Max(IntervalMs, bytes / BytesPerMs)), stopping);
         }
 
         // After a takeover, the newer process reports.

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Bft.ServiceDefaults;
 
 namespace Bft.Gateway;
 
@@ -18,6 +19,10 @@ internal static class Clocks
         /// <summary>Waits for a time, or without an exception until the token is cancelled.</summary>
         public ConfiguredTaskAwaitable PauseAsync(TimeSpan length, CancellationToken cancellationToken) =>
             Task.Delay(length, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        /// <summary>Waits for about an interval, in step with the other periodic work of the process.</summary>
+        public ConfiguredTaskAwaitable PauseAboutAsync(TimeSpan interval, CancellationToken cancellationToken) =>
+            time.PauseAsync(Polling.PauseFor(interval), cancellationToken);
 
         /// <summary>Sets a signal after each interval, until the timer is disposed.</summary>
         public ITimer SetEvery(TimeSpan interval, Signal signal) => time.CreateTimer(_ => signal.Set(), null, interval, interval);

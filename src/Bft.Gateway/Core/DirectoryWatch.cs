@@ -67,7 +67,7 @@ internal sealed class DirectoryWatch(Hub hub)
     {
         while (!hub.Stopping.IsCancellationRequested)
         {
-            await hub.Time.PauseAsync(Interval, hub.Stopping);
+            await hub.PauseBetweenPollsAsync(Interval);
             if (IsUsed && await TryRefreshAsync(hub.Client, hub.Stopping) is { } isAdmitted && isAdmitted == IsRefused)
             {
                 hub.StateLock.Locked(() => (IsRefused, _applied) = (!isAdmitted, null));

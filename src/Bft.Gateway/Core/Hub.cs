@@ -14,6 +14,8 @@ internal sealed class Hub : IDisposable
     public const string NoRoomForState = "The gateway's own topic has no room for more state. Raise its retention.";
 
     private const int CallsByDefault = 128;
+    private const int UnusedAfterMs = 10_000;
+    private const int UnusedPauses = 6;
 
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _publishBytes;
@@ -156,6 +158,17 @@ internal sealed class Hub : IDisposable
         (BuiltInTopics.Parked, _) => true,
         _ => false,
     };
+
+    /// <summary>Waits between two questions to the witnesses, and several times as long while no client uses the gateway.</summary>
+    public async Task PauseBetweenPollsAsync(TimeSpan interval)
+    {
+        int pauses = 0;
+        do
+        {
+            await Time.PauseAboutAsync(interval, Stopping);
+        }
+        while (++pauses < UnusedPauses && Monitoring.UnusedForMs >= UnusedAfterMs);
+    }
 
     /// <summary>Counts the bytes of all clients that wait for a certificate.</summary>
     public void CountPublishBytes(long change) => Interlocked.Add(ref _publishBytes, change);

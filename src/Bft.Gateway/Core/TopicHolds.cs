@@ -67,7 +67,8 @@ internal sealed class TopicHolds(Hub hub)
         {
             try
             {
-                await Task.Delay(Interval + (_lockTime * PauseFactor), hub.Time, hub.Stopping);
+                await hub.Time.PauseAboutAsync(Interval + (_lockTime * PauseFactor), hub.Stopping);
+                hub.Stopping.ThrowIfCancellationRequested();
                 await (hub.Client.Cluster.Directory.HasHolds ? ReportAsync(state, hub.Stopping) : Task.CompletedTask);
             }
             catch (Exception error) when (error is BftException or IOException)

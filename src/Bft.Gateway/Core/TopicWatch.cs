@@ -59,7 +59,7 @@ internal sealed class TopicWatch(Hub hub)
 
             // A long list is asked for less often, so that the witnesses spend little of their time on it.
             double pauseMs = Math.Clamp(3 * hub.Time.GetElapsedTime(began).TotalMilliseconds, Interval.TotalMilliseconds, 5000);
-            await hub.Time.PauseAsync(TimeSpan.FromMilliseconds(pauseMs), hub.Stopping);
+            await hub.PauseBetweenPollsAsync(TimeSpan.FromMilliseconds(pauseMs));
         }
     }
 

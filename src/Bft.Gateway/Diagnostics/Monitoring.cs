@@ -26,6 +26,7 @@ internal sealed class Monitoring : IDisposable
     private long _refused;
     private long _dropped;
     private long _lost;
+    private long _usedAtMs = Environment.TickCount64;
     private int _connections;
 
     public Monitoring(ILogger log)
@@ -73,7 +74,16 @@ internal sealed class Monitoring : IDisposable
 
     public void OnDelivered() => Interlocked.Increment(ref _delivered);
 
-    public void CountConnection(int change) => Interlocked.Add(ref _connections, change);
+    public void OnUsed() => Volatile.Write(ref _usedAtMs, Environment.TickCount64);
+
+    /// <summary>For how long the gateway has had no connection and no request.</summary>
+    public long UnusedForMs => Volatile.Read(ref _connections) > 0 ? 0 : Environment.TickCount64 - Volatile.Read(ref _usedAtMs);
+
+    public void CountConnection(int change)
+    {
+        OnUsed();
+        Interlocked.Add(ref _connections, change);
+    }
 
     public void OnRefused(string client, string reason)
     {

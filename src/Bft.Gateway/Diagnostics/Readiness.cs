@@ -71,7 +71,7 @@ internal sealed class Readiness(Hub hub)
                 Announce();
             }
 
-            await hub.Time.PauseAsync(_announced == 0 && !_hasQuorum ? RetryInterval : HealthInterval, hub.Stopping);
+            await hub.Time.PauseAboutAsync(_announced == 0 && !_hasQuorum ? RetryInterval : HealthInterval, hub.Stopping);
         }
     }
 

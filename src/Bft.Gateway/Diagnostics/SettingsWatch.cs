@@ -17,7 +17,7 @@ internal static class SettingsWatch
         ReportUnused(hub);
         while (!hub.Stopping.IsCancellationRequested)
         {
-            await hub.Time.PauseAsync(Interval, hub.Stopping);
+            await hub.Time.PauseAboutAsync(Interval, hub.Stopping);
             if (hub.Access.ReloadIfChanged())
             {
                 ReportUnused(hub);

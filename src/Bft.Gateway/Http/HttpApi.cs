@@ -27,6 +27,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
 
     public async Task ServeAsync(HttpContext http)
     {
+        hub.Monitoring.OnUsed();
         (http.Response.Headers.CacheControl, http.Response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
         try
         {

@@ -86,10 +86,9 @@ internal sealed class NodeLifetime(ILogger log) : IDisposable
     /// <param name="look">Gets the time. Unit: milliseconds, as <see cref="Environment.TickCount64"/> counts them.</param>
     public async Task EverySecondAsync(Action<long> look)
     {
-        using PeriodicTimer timer = new(TimeSpan.FromSeconds(1));
         while (!Stopping.IsCancellationRequested)
         {
-            await ((Task)timer.WaitForNextTickAsync(Stopping).AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(Polling.PauseFor(TimeSpan.FromSeconds(1)), Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             look(Environment.TickCount64);
         }
     }

@@ -16,7 +16,7 @@ public sealed class WitnessJournal : IDisposable
     public const long ClockStep = 1000;
 
     /// <summary>While data approaches an age limit, a crash loses at most this much of the clock, and a sixteenth of the limit.</summary>
-    private const long ClockLossMaxMs = 60_000;
+    private const long ClockLossMaxMs = 600_000;
 
     private readonly BatchStore _store;
     private readonly Committee _committee;
