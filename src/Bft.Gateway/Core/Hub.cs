@@ -20,6 +20,8 @@ internal sealed class Hub : IDisposable
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _publishBytes;
     private long _lastNumber;
+    private long _uses = -1;
+    private long _usedAtMs;
 
     public Hub(GatewayProcess process, StateLock stateLock, StateStore state, StateTopic? ownTopic)
     {
@@ -167,7 +169,7 @@ internal sealed class Hub : IDisposable
         {
             await Time.PauseAboutAsync(interval, Stopping);
         }
-        while (++pauses < UnusedPauses && Monitoring.UnusedForMs >= UnusedAfterMs);
+        while (++pauses < UnusedPauses && StateLock.Locked(IsUnused));
     }
 
     /// <summary>Counts the bytes of all clients that wait for a certificate.</summary>
@@ -189,5 +191,16 @@ internal sealed class Hub : IDisposable
         Topics.Dispose();
         CatchUps.Dispose();
         Uploads.Dispose();
+    }
+
+    private bool IsUnused()
+    {
+        if (Monitoring.HasConnections || _uses != Monitoring.Uses)
+        {
+            _uses = Monitoring.Uses;
+            _usedAtMs = Time.MonotonicMs;
+        }
+
+        return Time.MonotonicMs - _usedAtMs >= UnusedAfterMs;
     }
 }

@@ -26,7 +26,7 @@ internal sealed class Monitoring : IDisposable
     private long _refused;
     private long _dropped;
     private long _lost;
-    private long _usedAtMs = Environment.TickCount64;
+    private long _uses;
     private int _connections;
 
     public Monitoring(ILogger log)
@@ -74,10 +74,12 @@ internal sealed class Monitoring : IDisposable
 
     public void OnDelivered() => Interlocked.Increment(ref _delivered);
 
-    public void OnUsed() => Volatile.Write(ref _usedAtMs, Environment.TickCount64);
+    /// <summary>The connections and requests so far.</summary>
+    public long Uses => Volatile.Read(ref _uses);
 
-    /// <summary>For how long the gateway has had no connection and no request.</summary>
-    public long UnusedForMs => Volatile.Read(ref _connections) > 0 ? 0 : Environment.TickCount64 - Volatile.Read(ref _usedAtMs);
+    public bool HasConnections => Volatile.Read(ref _connections) > 0;
+
+    public void OnUsed() => Interlocked.Increment(ref _uses);
 
     public void CountConnection(int change)
     {

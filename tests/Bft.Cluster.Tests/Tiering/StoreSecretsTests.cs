@@ -54,7 +54,10 @@ public sealed class StoreSecretsTests
         store.Refuse((_, _) => null);
 
         await Wait.UntilAsync(() => !store.Objects.IsEmpty, "the witness takes its prefix", () => cluster[0].Log);
-        Assert.Equal(["w0/bft-owner"], store.Objects.Keys);
+
+        // The witness may be trying the store with an object of its own by now.
+        Assert.Contains("w0/bft-owner", store.Objects.Keys, StringComparer.Ordinal);
+        Assert.All(store.Objects.Keys, key => Assert.StartsWith("w0/", key, StringComparison.Ordinal));
     }
 
     [Fact]
