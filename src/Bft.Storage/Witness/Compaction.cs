@@ -30,7 +30,14 @@ internal sealed class Compaction(BatchStore store, Journal journal)
     }
 
     /// <summary>Returns what moving the small records out of their half-empty segments would give back.</summary>
-    public long PaddingBytes() => Segments().Where(segment => segment.IsPadded).Sum(segment => segment.Unused);
+    /// <param name="bytesMin">If it cannot be this much, the result is 0, which spares a start from opening the files.</param>
+    public long PaddingBytes(long bytesMin)
+    {
+        long[] suspects = [.. Live.Keys.Where(number => Live[number].AreSmall)];
+        return suspects.Sum(number => Live[number].Rows) * BlockHeader.Alignment < bytesMin
+            ? 0
+            : EmptiestFirst(suspects).Where(segment => segment.IsPadded).Sum(segment => segment.Unused);
+    }
 
     /// <summary>Segments that hold pages, in either copy.</summary>
     public HashSet<long> PageSegments() => [.. Pages().Keys.SelectMany(first => (long[])[first, first + 1])];
@@ -180,7 +187,7 @@ internal sealed class Compaction(BatchStore store, Journal journal)
         public bool IsHalfEmpty => 2 * Live.Bytes <= Length;
 
         /// <summary>It is half empty and its records are small, as when each came in a block of its own.</summary>
-        public bool IsPadded => IsHalfEmpty && 2 * Live.Bytes <= Live.Rows * BlockHeader.Alignment;
+        public bool IsPadded => IsHalfEmpty && Live.AreSmall;
 
         /// <summary>About how many bytes the disk reads to empty it, since it reads at least a block for each record.</summary>
         public long Work => Math.Min(Length, Live.Bytes + (Live.Rows * BlockHeader.Alignment));

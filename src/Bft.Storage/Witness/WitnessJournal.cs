@@ -128,7 +128,7 @@ public sealed class WitnessJournal : IDisposable
         // Otherwise a witness that restarts before it has cut a whole segment would never give the space back.
         Compaction compaction = new(store, journal.Journal);
         journal._cutBytes = compaction.CutBytes(options.SegmentBytes, wasCompacted: !journal._hasAll || store.HasPurges);
-        journal._paddingBytes = compaction.PaddingBytes();
+        journal._paddingBytes = compaction.PaddingBytes(options.PaddingBytesMax);
         journal.OnPurged(replay.PurgedBytes);
         options.Tier?.Plan = TierPlan.Of(journal.Journal, store, wanted: []);
         if (!replay.HasIdentity)

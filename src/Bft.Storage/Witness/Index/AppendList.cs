@@ -1,7 +1,8 @@
 namespace Bft.Storage;
 
 /// <summary>A list that one thread appends to while any number read.</summary>
-internal class AppendList<T>
+/// <remarks>It is a struct because each stream has several. Keep it in a field that is not readonly, and never copy it.</remarks>
+internal struct AppendList<T>()
 {
     private const int ChunkBits = 9;
     private const int ChunkLength = 1 << ChunkBits;

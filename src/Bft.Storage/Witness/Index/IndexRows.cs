@@ -33,7 +33,7 @@ internal sealed class IndexRows<T>
     private const int TailDivisor = 32;
 
     private readonly PlacedPage[] _pages = [];
-    private readonly AppendList<T> _tail = new();
+    private AppendList<T> _tail = new();
 
     public IndexRows()
     {

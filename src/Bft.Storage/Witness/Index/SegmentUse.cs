@@ -9,7 +9,10 @@ namespace Bft.Storage;
 internal readonly record struct KeptRows(int First, int FirstWhole, int FixedBytes);
 
 /// <summary>What is still needed of a segment.</summary>
-internal readonly record struct LiveRecords(long Bytes, long Rows);
+internal readonly record struct LiveRecords(long Bytes, long Rows)
+{
+    public bool AreSmall => 2 * Bytes <= Rows * BlockHeader.Alignment;
+}
 
 /// <summary>Adds up what is needed of each segment.</summary>
 internal sealed class SegmentTally(IReadOnlyDictionary<long, LiveRecords> start)
