@@ -117,9 +117,11 @@ internal sealed class Impact
                 .DistinctBy(one => (one.Delivery.Consumer ?? $"{one.Delivery.Tag}", one.IsAck, one.IsRequeue)).Count();
             _isRace |= !isPassive && (lists > 1 || (_channel.IsTransactional && group.Count(one => !one.IsAck) > 1));
 
-            // The queue learns of the requeue and of the free place under the channel's limit from two processes.
+            // The queue learns of the requeue and of the free place under the channel's limit from two processes. If it
+            // learns of the place first, it fills it with the next ready message.
+            bool mayBeOvertaken = queue.Ready > 0 && group.Any(one => one.IsRequeue);
             _isRace |= _channel.HasGlobalLimit && group.Any(one => !one.IsAck)
-                && (queue.MayDrop || _world.ConsumersOf(group.Key).Any(channel => channel != _channel));
+                && (queue.MayDrop || _world.ConsumersOf(group.Key).Any(channel => channel != _channel || mayBeOvertaken));
             _events += group.Count() > 1 && lists != 1 || _channel.HasGlobalLimit ? 1 : 0;
             Begin(group.Key, "settlement", group.Any(one => one.IsRequeue), group.Any(one => !one.IsAck && !one.IsRequeue));
         }
