@@ -30,6 +30,7 @@ internal sealed record GroupPlan
             PayloadBytesMax = OneIn(3) ? random.Next(60, 400) : int.MaxValue,
             CacheBytesMax = OneIn(3) ? random.Next(100, 3000) : 1 << 20,
             ReadyMax = OneIn(4) ? random.Next(1, 20) : 1000,
+            SmallGroupMax = random.Next(5),
             Retention = new GroupRetention(
                 IsGroup && OneIn(2) ? 500 << random.Next(7) : null,
                 IsGroup && OneIn(4) ? random.Next(OneIn(4) ? 2000 : 30_000, 60_000) : null),

@@ -32,6 +32,23 @@ public sealed class QueueMemberTests
     }
 
     [Fact]
+    public void A_newcomer_to_a_large_idle_group_does_not_make_every_member_write()
+    {
+        MemoryGroup group = new(retainBytes: long.MaxValue);
+        List<MemoryGroup.Host> members = [];
+        int written = 0;
+        while (members.Count < 60)
+        {
+            written = group.Written;
+            members.Add(group.Join());
+            group.Settle([.. members]);
+        }
+
+        Assert.InRange(group.Written - written, 1, 10);
+        Assert.All(members, host => Assert.Equal(60, host.Member.MemberCount));
+    }
+
+    [Fact]
     public void An_idle_owner_whose_records_were_deleted_and_a_newcomer_do_not_both_run_a_job()
     {
         MemoryGroup group = new(retainBytes: 200_000);

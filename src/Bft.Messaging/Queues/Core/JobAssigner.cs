@@ -13,7 +13,12 @@ internal sealed class JobAssigner(QueueSettings settings, OpenJobs jobs, Progres
     /// <summary>What a member said about its speed is trusted for this long.</summary>
     private const long PrefetchValidMs = 1000;
 
+    public bool HasJobsToLend => Lendable.Any();
+
     private int Claims => dispatcher.Claims;
+
+    private IEnumerable<OpenJob> Lendable =>
+        dispatcher.Surplus.Concat(jobs.Ready).TakeWhile(job => clock.NowMs - job.TimeMs >= LendAfterMs);
 
     /// <summary>Claims a job for each idle handler, and some more if jobs end quickly.</summary>
     public void Claim()
@@ -54,12 +59,18 @@ internal sealed class JobAssigner(QueueSettings settings, OpenJobs jobs, Progres
     }
 
     /// <summary>Gives the jobs that wait here to members with an idle handler.</summary>
+    /// <remarks>Each member begins with another peer, so that members which lend at once seldom choose the same.</remarks>
     public void Lend(IEnumerable<Peer> peers)
     {
 #if PLANTED
         peers = Crypto.Planted.Is("group-never-lends") ? [] : peers;
 #endif
-        foreach (Peer peer in peers)
+        if (!HasJobsToLend)
+        {
+            return;
+        }
+
+        foreach (Peer peer in peers.OrderBy(peer => peer.Run ^ jobs.Run))
         {
             if (peer is { IsLive: true, AskedAtMs: null, State: { } state } && peer.Claims < state.Capacity)
             {
@@ -87,8 +98,7 @@ internal sealed class JobAssigner(QueueSettings settings, OpenJobs jobs, Progres
     /// <summary>A suspect goes only to a member that holds nothing, and that member gets nothing else.</summary>
     private void LendTo(Peer peer, int room)
     {
-        IEnumerable<OpenJob> waiting = dispatcher.Surplus.Concat(jobs.Ready).TakeWhile(job => clock.NowMs - job.TimeMs >= LendAfterMs);
-        foreach (OpenJob job in waiting.Where(job => peer.Claims == 0 || !IsSuspect(job)).Take(room).ToArray())
+        foreach (OpenJob job in Lendable.Where(job => peer.Claims == 0 || !IsSuspect(job)).Take(room).ToArray())
         {
             bool isSuspect = IsSuspect(job);
             if (isSuspect && peer.Claims > 0)

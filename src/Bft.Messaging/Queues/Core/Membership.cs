@@ -4,7 +4,8 @@ namespace Bft.Messaging;
 /// <remarks>
 /// A member first records that it holds a partition, then catches up with the group's topic, and owns the partition only
 /// if no other member holds it. Of two members that take one partition, at least one therefore sees the other.
-/// An idle member writes nothing, so the others find a dead one by a roll call when a job has waited for it.
+/// An idle member writes nothing, so the others find a dead one by a roll call when a job has waited for it. A newcomer
+/// also calls the roll once, to learn who is alive.
 /// </remarks>
 internal sealed class Membership(ulong run, MemberClock clock)
 {
@@ -43,6 +44,7 @@ internal sealed class Membership(ulong run, MemberClock clock)
     private ulong _recorded; // held without a break since a record that this member has heard
     private ulong _confirmed; // and since a catch-up after that record
     private bool _mayBeDeleted; // another's snapshot may cover this member's last record, so retention may delete it
+    private bool _owesRollCall = true; // it has called none since its start, or since it missed records
     private ulong? _assigned;
     private ulong[] _formerRuns = [];
 
@@ -51,7 +53,7 @@ internal sealed class Membership(ulong run, MemberClock clock)
     /// <summary>The number of the last record that this member has written.</summary>
     public long Written { get; private set; }
 
-    public IEnumerable<Peer> Peers => _peers.Values;
+    public IReadOnlyCollection<Peer> Peers => _peers.Values;
 
     /// <summary>
     /// The dropped runs whose record is the last of a stream. A newcomer would wait for them unless a snapshot names them.
@@ -77,7 +79,7 @@ internal sealed class Membership(ulong run, MemberClock clock)
 
     public bool HasNews { get; set; } = true;
 
-    public bool WantsRollCall { get; set; } = true;
+    public bool WantsRollCall { get; private set; }
 
     /// <summary>When this member last heard a roll call of its own, unless another is on its way.</summary>
     public long? RollCallHeardAtMs { get; private set; }
@@ -198,8 +200,14 @@ internal sealed class Membership(ulong run, MemberClock clock)
     public void OnGap()
     {
         _unheard.Clear();
-        (_rollCallNumber, RollCallHeardAtMs, WantsRollCall) = (0, null, true);
+        _rollCallNumber = 0;
+        RollCallHeardAtMs = null;
+        _owesRollCall = true;
+        HasNews = true;
     }
+
+    /// <summary>Makes the next record a roll call, unless this member has called one since it last missed records.</summary>
+    public void LearnWhoIsAlive() => WantsRollCall |= _owesRollCall;
 
     /// <summary>Drops the members that are dead, and takes or gives up partitions.</summary>
     /// <param name="readyPartitions">The partitions in which a job is waiting for its owner.</param>
@@ -241,6 +249,7 @@ internal sealed class Membership(ulong run, MemberClock clock)
         }
 
         _dropped.Clear();
+        _owesRollCall &= !WantsRollCall;
         (_rollCallNumber, RollCallHeardAtMs) = WantsRollCall ? (Written, null) : (_rollCallNumber, RollCallHeardAtMs);
         (HasNews, WantsRollCall, _mayBeDeleted) = (false, false, false);
         return state;

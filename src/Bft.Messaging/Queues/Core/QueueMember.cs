@@ -81,7 +81,7 @@ internal sealed class QueueMember : IProgressListener
     /// <summary>U2: the group's own records below these batches are replaced by a snapshot.</summary>
     public IReadOnlyDictionary<StreamKey, ulong> Replaced => _replaced.FirstKept();
 
-    public int MemberCount => 1 + _members.Peers.Count();
+    public int MemberCount => 1 + _members.Peers.Count;
 
     /// <summary>When this grows, the host passes on all that the group's topic holds, and calls <see cref="OnCaughtUp"/>.</summary>
     public long CatchUps => _members.CatchUps;
@@ -236,6 +236,11 @@ internal sealed class QueueMember : IProgressListener
             _assigner.Lend(_members.Peers);
         }
 
+        if (NeedsToKnowAllMembers())
+        {
+            _members.LearnWhoIsAlive();
+        }
+
         bool isSnapshotDue = !_awaitsOwnSnapshot && (_owesSnapshot || _snapshots.IsDue(_clock.WallMs)) && MaySnapshot;
 #if PLANTED
         isSnapshotDue &= !Crypto.Planted.Is("group-never-snapshots");
@@ -347,6 +352,12 @@ internal sealed class QueueMember : IProgressListener
             HasLostProgress = _members.HasCaughtUp(_lastChance ??= _members.CatchUp());
         }
     }
+
+    /// <summary>
+    /// Every member reads every answer to a roll call, so a newcomer to a large group calls one only when it needs help.
+    /// </summary>
+    private bool NeedsToKnowAllMembers() =>
+        MemberCount <= _settings.SmallGroupMax || !_isWhole || IsStandingBy || (_members.HasLease && _assigner.HasJobsToLend);
 
     /// <summary>The number of idle handlers is news only while another member has work, so that an idle group writes nothing.</summary>
     private bool HasMemberNews()

@@ -27,6 +27,9 @@ internal sealed record QueueSettings(int MaxAckPending, int MaxDeliver, long? Ac
     /// <summary>The longest payload of a message in the group's topic.</summary>
     public int PayloadBytesMax { get; init; } = int.MaxValue;
 
+    /// <summary>A newcomer to a group with at most this many members calls the roll at once.</summary>
+    public int SmallGroupMax { get; init; } = 16;
+
     public GroupRetention Retention { get; init; }
 
     /// <inheritdoc cref="ConsumeOptions.IsolateSuspects"/>
