@@ -32,6 +32,7 @@ public static class Planted
         new("delivered-set-lost", "a cursor is forgotten at a restart"),
         new("certificate-not-passed-on", "nobody hands certificates to witnesses that lag"),
         new("carried-certificate-dropped", "a certificate that should travel with the next batch is lost"),
+        new("hand-over-delay-restarts", "each new certificate lets the earlier batches wait for their hand-over anew"),
         new("fetch-one-peer", "a fetch asks one peer for ever"),
         new("future-unbounded", "any slot is held, however far ahead, and any number of bytes"),
         new("accuse-two-signatures", "two signatures over one statement are evidence"),

@@ -6,7 +6,6 @@ using Bft.Wire.Frames;
 namespace Bft.Sim;
 
 /// <summary>P5: a publisher's call behind the client's own <see cref="SendQueue"/>, where a batch carries a certificate.</summary>
-/// <remarks>A certificate waits longer here than in the real client: until a tick, or a frame that does not pass it.</remarks>
 internal sealed class QueuedCall
 {
     private readonly SendQueue _queue = new(long.MaxValue, PublishMemory.Shared.Join());
@@ -23,13 +22,15 @@ internal sealed class QueuedCall
 
     /// <param name="frame">The frame.</param>
     /// <param name="slot">Its slot, if it is a batch.</param>
-    public void Send(IPublishRequest frame, Slot slot)
+    /// <param name="delay">Says whether a certificate waits, and whether a batch passes it.</param>
+    public void Send(IPublishRequest frame, Slot slot, HandOverDelay delay)
     {
         _cluster.Network.Sent(_call.Client, _call.Server, frame, _cluster.Network.BytesOf(frame).Length);
         _unsent++;
         switch (frame)
         {
-            case CertifiedFrame { Statements.Count: 0 } bare when QuorumCertificate.TryParse(bare.Certificate.Span, out QuorumCertificate? parsed):
+            case CertifiedFrame { Statements.Count: 0 } bare
+                when delay.Deadline is not null && QuorumCertificate.TryParse(bare.Certificate.Span, out QuorumCertificate? parsed):
                 if (_queue.AddHandOver(bare, parsed.Batch.Stream))
                 {
                     _unsent--;
@@ -37,8 +38,7 @@ internal sealed class QueuedCall
 
                 return;
             case BatchFrame batch:
-                // Each third batch carries the certificate, as with a caller that awaits each message.
-                _queue.Add(batch, slot, isCovered: _ => false, mayPass: slot.Sequence.Value % 3 != 0);
+                _queue.Add(batch, slot, isCovered: _ => false, delay.MayPass);
                 break;
             default:
                 _queue.Add(frame);

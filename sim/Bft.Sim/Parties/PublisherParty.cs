@@ -14,13 +14,18 @@ namespace Bft.Sim;
 /// <summary>A correct publisher's process: the client's own driver and journal, and an application that broadcasts.</summary>
 internal class PublisherParty(SimulatedCluster cluster, int id, string name, Topic topic, int share) : Party(cluster, id, name), IPublisherOutputs
 {
+    /// <summary>An application that awaits each certificate sends this many batches in a row.</summary>
+    private const int LoopBatches = 12;
+
+    private const long LoopGapNanoseconds = 20_000;
+
     private readonly Connection?[] _calls = new Connection?[cluster.Plan.AllWitnesses];
-    private readonly QueuedCall?[] _queues = new QueuedCall?[cluster.Plan.AllWitnesses];
     private readonly long[] _redialAt = new long[cluster.Plan.AllWitnesses];
     private readonly List<BatchRef> _appended = [];
     private readonly BodyBuilder _body =
         new(cluster.Committee.Limits, cluster.Plan.IsCompressed ? BodyEncoding.Lz4 : BodyEncoding.Identity);
     private PublisherDriver _driver = null!;
+    private DelayedHandOvers? _handOvers; // null unless certificates travel with batches
     private Committee _known = cluster.Committee;
     private bool _isFlushing;
     private bool _hasOldJournal;
@@ -77,6 +82,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
         PublisherJournal? journal = OpenJournal();
         IsEnded = false;
         _wasRefused = false;
+        _handOvers = Cluster.Plan.CarriesCertificates ? new DelayedHandOvers(Cluster, this) : null;
         _driver = new PublisherDriver(
             _known, Topic, Cluster.SignerOf(this), Cluster.ClientScheme, ClusterSetup.PatienceOf(Cluster.Plan), journal,
             () => Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), ClockMs, this)
@@ -123,21 +129,21 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
             if (_known.TryMember(witness, out _) && _calls[witness] is null && Cluster.Simulation.Now >= _redialAt[witness])
             {
                 _calls[witness] = Cluster.Network.Open(this, witness, ChannelKind.Publish, new WitnessIndex(witness));
-                _queues[witness] = Cluster.Plan.CarriesCertificates ? new QueuedCall(Cluster, _calls[witness]!) : null;
+                _handOvers?.OnCall(witness, _calls[witness]!);
             }
         }
 
-        Broadcast();
+        if (Cluster.Simulation.Now >= _nextAt)
+        {
+            Broadcast();
+        }
+
         foreach (Checker check in Cluster.ChecksOf(this))
         {
             check.OnAmount(Id, "batches that are not covered", _driver.InFlight, Cluster.Plan.WindowSlots);
         }
 
         SealSoon();
-        foreach (QueuedCall? queue in _isFlushing ? [] : _queues)
-        {
-            queue?.Flush();
-        }
     }
 
     public override void OnOpened(Connection connection)
@@ -223,6 +229,11 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
         }
 
         covered.Batch.BodyOwner?.Dispose();
+        _handOvers?.OnCertificate(hasMessages: _driver.InFlight > 0);
+        if (_handOvers is not null && _driver.InFlight == 0 && _made % LoopBatches != 0)
+        {
+            After(LoopGapNanoseconds, Broadcast);
+        }
     }
 
     void IPublisherOutputs.Asking(int answers, int needed) =>
@@ -272,9 +283,9 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
             return;
         }
 
-        if (_queues[to.Value] is { } queue)
+        if (_handOvers is not null)
         {
-            queue.Send(frame, slot);
+            _handOvers.Send(to.Value, frame, slot);
         }
         else
         {
@@ -284,7 +295,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
 
     private void Broadcast()
     {
-        if (Left == 0 || IsEnded || !MayBroadcast || Cluster.Simulation.Now < _nextAt)
+        if (Left == 0 || IsEnded || !MayBroadcast)
         {
             return;
         }
@@ -293,7 +304,8 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
 
         // Each restore adds batches, which must not use up the time in which the run has to settle.
         long pauseMax = Cluster.Plan.HasRestores && Cluster.IsHealed ? 200_000 : long.MaxValue;
-        _nextAt = Cluster.Simulation.Now + lot.Between(0, 2 * Math.Min(pauseMax, Cluster.Plan.BroadcastEveryMicroseconds) * 1_000);
+        long pause = lot.Between(0, 2 * Math.Min(pauseMax, Cluster.Plan.BroadcastEveryMicroseconds) * 1_000);
+        _nextAt = Math.Max(_nextAt, Cluster.Simulation.Now) + pause;
         if (Cluster.Simulation.Choices.IsRemoved(lot.Id))
         {
             Left--;
@@ -315,6 +327,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
             _made++;
             Cluster.Simulation.Choices.Record(lot.Id, $"broadcast {Name}");
             Cluster.Simulation.Note(TraceKind.Broadcast, Id, $"{Name} #{_made}");
+            _handOvers?.OnBatch();
             _driver.Submit(_body, ticket: this);
             SealSoon();
         }

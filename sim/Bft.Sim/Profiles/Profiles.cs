@@ -57,7 +57,14 @@ internal static class Profiles
     {
         if (name == HandOvers)
         {
-            return Draw(Default, seed) with { CarriesCertificates = true };
+            // A certificate waits only after several batches in a row, so these runs have more batches in the same time.
+            RunPlan usual = Draw(Default, seed);
+            return usual with
+            {
+                CarriesCertificates = true,
+                Broadcasts = 4 * usual.Broadcasts,
+                BroadcastEveryMicroseconds = usual.BroadcastEveryMicroseconds / 4,
+            };
         }
 
         if (name == Default && seed % 16 == 14)

@@ -47,6 +47,9 @@ internal sealed class HandOverDelay(int windowSlots)
             _passes = 0;
         }
 
+#if PLANTED
+        _latest = Crypto.Planted.Is("hand-over-delay-restarts") ? now + DelayMax : _latest;
+#endif
         TimeSpan wait = _wasAwaited && IsDeferring ? NextBatchWait : TimeSpan.Zero;
         Deadline = now + wait < _latest ? now + wait : _latest;
         MayPass = false;
