@@ -3,12 +3,20 @@ using Bft.Client;
 namespace Bft.Gateway.Amqp;
 
 /// <summary>G3: the messages of a virtual host that are confirmed and not routed yet. The state's lock guards it.</summary>
+/// <remarks>Every method except a publish and an ack waits for them, so that no client can tell that they were late.</remarks>
 internal sealed class EarlyConfirms(HostFeed feed, Hub hub)
 {
     /// <summary>A message that takes longer waits for a quorum, and clients must still be able to empty their queues.</summary>
     private const long ShortWaitMs = 2000;
 
+    /// <summary>Without a pause, each of many gets or rejections would wait for another message.</summary>
+    private const long PauseMs = 100;
+
     private readonly List<Confirmed> _highest = []; // bound: one for each stream of the gateway, since a stream is routed in order
+    private long _pausedUntilMs = long.MinValue;
+
+    /// <summary>Whether a method has just had to wait, so that confirms wait for the routing instead.</summary>
+    public bool IsPaused => hub.Time.MonotonicMs < _pausedUntilMs;
 
     public void Add(CertifiedBatch batch, int index)
     {
@@ -26,19 +34,29 @@ internal sealed class EarlyConfirms(HostFeed feed, Hub hub)
 
     public void ForgetRouted() => _highest.RemoveAll(IsRouted);
 
-    /// <summary>Returns a condition that holds when all that is confirmed by now is in its queues.</summary>
-    /// <remarks>It also holds while the queues are full, because the caller may be the one who empties them.</remarks>
-    /// <param name="isShort">Whether it gives up on a message that is late, which suits a method that only looks.</param>
-    public Func<bool> AllRouted(bool isShort)
+    /// <summary>Waits until all that is confirmed by now is in its queues. The caller must not hold the lock.</summary>
+    /// <remarks>It does not wait while the queues are full, because the caller may be the one who empties them.</remarks>
+    /// <param name="isShort">Whether it gives up on a message that is late, which suits a method that changes no route.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public Task WhenRoutedAsync(bool isShort, CancellationToken cancellationToken)
     {
-        Confirmed[] confirmed = [.. _highest];
-        return () => feed.Host.Room.IsFull
-            || Array.TrueForAll(confirmed, one => IsRouted(one) || (isShort && hub.Time.MonotonicMs - one.AtMs >= ShortWaitMs));
-    }
+        Confirmed[] confirmed;
+        using (hub.StateLock.Enter())
+        {
+            if (_highest.Count == 0)
+            {
+                return Task.CompletedTask;
+            }
 
-    /// <summary>Waits for <see cref="AllRouted"/>. The caller must not hold the lock.</summary>
-    public Task WhenRoutedAsync(bool isShort, CancellationToken cancellationToken) =>
-        hub.StateLock.WaitUntilAsync(feed.Progress, hub.StateLock.Locked(() => AllRouted(isShort)), cancellationToken);
+            confirmed = [.. _highest];
+            _pausedUntilMs = hub.Time.MonotonicMs + PauseMs;
+        }
+
+        return hub.StateLock.WaitUntilAsync(
+            feed.Progress, () => feed.Host.Room.IsFull || Array.TrueForAll(confirmed, IsOver), cancellationToken);
+
+        bool IsOver(Confirmed one) => IsRouted(one) || (isShort && hub.Time.MonotonicMs - one.AtMs >= ShortWaitMs);
+    }
 
     private bool IsRouted(Confirmed message) => feed.HasRouted(message.Batch, message.Index);
 

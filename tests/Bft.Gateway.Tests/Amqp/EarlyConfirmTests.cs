@@ -53,6 +53,67 @@ public sealed class EarlyConfirmTests
     }
 
     [Fact]
+    public async Task G3_a_consumer_that_comes_or_goes_after_the_confirms_does_not_change_where_they_went()
+    {
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
+        await using LocalGateway gateway = new(witnesses, "gw", options => options.WithAmqp("jobs"));
+        await gateway.StartAsync();
+        using RawAmqp sender = await gateway.OpenAmqpAsync(), other = await gateway.OpenAmqpAsync();
+        await other.DeclareAsync("q");
+        await other.DeclareAsync("unrouted");
+        await other.BindAsync("unrouted", "amq.fanout", "");
+        await other.CallAsync(1, new Command(
+            "exchange.declare", ("exchange", "x"), ("type", "fanout"), ("arguments", new Table { ("alternate-exchange", "amq.fanout") })));
+        for (int round = 0; round < 5; round++)
+        {
+            await sender.ConfirmAsync(Publish("", "q", "at once or never") with { Properties = [("expiration", "0")] });
+            await other.CallAsync(1, new Command("basic.consume", ("queue", "q"), ("consumer-tag", "late"), ("no-ack", true)));
+            await sender.ConfirmAsync(Publish("", "q", "next"));
+            Assert.Equal("next", (await other.ExpectAsync(1, "basic.deliver")).Text());
+            await other.CallAsync(1, new Command("basic.cancel", ("consumer-tag", "late")));
+
+            await other.CallAsync(1, new Command("queue.declare", ("queue", "brief"), ("auto-delete", true)));
+            await other.BindAsync("brief", "x", "");
+            await other.CallAsync(1, new Command("basic.consume", ("queue", "brief"), ("consumer-tag", "last"), ("no-ack", true)));
+            await sender.ConfirmAsync(Publish("x", "", "before the cancel"));
+            await other.SendAsync(1, new Command("basic.cancel", ("consumer-tag", "last")));
+            await other.ExpectAsync(1, "basic.deliver");
+            await other.ExpectAsync(1, "basic.cancel-ok");
+        }
+
+        Assert.Equal(0, await other.DeclareAsync("unrouted"));
+    }
+
+    [Fact]
+    public async Task G3_a_dead_letter_does_not_overtake_messages_that_were_confirmed_before_its_rejection()
+    {
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
+        await using LocalGateway gateway = new(witnesses, "gw", options => options.WithAmqp("jobs"));
+        await gateway.StartAsync();
+        using RawAmqp client = await gateway.OpenAmqpAsync();
+        await client.DeclareAsync("q");
+        await client.DeclareAsync("source", ("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "q"));
+        await client.ConfirmAsync(Publish("", "source", "dead"));
+        await client.SendAsync(1, new Command("basic.get", ("queue", "source")));
+        await client.ExpectAsync(1, "basic.get-ok");
+
+        // The get has paused the early confirms.
+        await Task.Delay(150);
+        string[] texts = [.. Enumerable.Range(0, 6).Select(number => $"{number}")];
+        foreach (string text in texts)
+        {
+            await client.ConfirmAsync(Publish("", "q", text));
+        }
+
+        await client.SendAsync(1, new Command("basic.reject", ("delivery-tag", 1L)));
+        await client.CallAsync(1, new Command("basic.consume", ("queue", "q"), ("consumer-tag", "c"), ("no-ack", true)));
+        foreach (string text in texts.Append("dead"))
+        {
+            Assert.Equal(text, (await client.ExpectAsync(1, "basic.deliver")).Text());
+        }
+    }
+
+    [Fact]
     public async Task G3_each_message_gets_one_answer_in_order_when_lone_ones_and_bursts_and_rejections_mix()
     {
         await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });

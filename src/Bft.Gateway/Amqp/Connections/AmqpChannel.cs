@@ -66,14 +66,20 @@ internal sealed class AmqpChannel
             {
                 await _publisher.OnFrameAsync(frame, arguments);
             }
-            else if (method is Method.BasicAck or Method.BasicNack or Method.BasicReject)
+            else if (method == Method.BasicAck)
             {
+                _consuming.Settle(method, arguments);
+            }
+            else if (method is Method.BasicNack or Method.BasicReject)
+            {
+                await WhenConfirmedAreRoutedAsync(method);
                 _consuming.Settle(method, arguments);
             }
             else
             {
                 // Messages are routed only once they are certified, and a method must see the effect of those before it.
                 await _client.Tracker.WhenSettledAsync();
+                await WhenConfirmedAreRoutedAsync(method);
                 await OnMethodAsync(method, arguments);
             }
 
@@ -137,8 +143,6 @@ internal sealed class AmqpChannel
                 Send(Outbox.Begin(Method.AccessRequestOk).U16(1));
                 break;
             case >= Method.ExchangeDeclare and <= Method.QueueUnbind:
-                await _client.Feed.EarlyConfirms.WhenRoutedAsync(
-                    isShort: method is Method.ExchangeDeclare or Method.QueueDeclare, _client.Ended);
                 await _declaring.OnMethodAsync(method, arguments);
                 break;
             case Method.BasicGet:
@@ -174,6 +178,12 @@ internal sealed class AmqpChannel
             default:
                 throw AmqpException.Unexpected(method);
         }
+    }
+
+    private Task WhenConfirmedAreRoutedAsync(Method method)
+    {
+        bool changesRoutes = method is > Method.ExchangeDeclare and <= Method.QueueUnbind and not Method.QueueDeclare;
+        return _client.Feed.EarlyConfirms.WhenRoutedAsync(isShort: !changesRoutes, _client.Ended);
     }
 
     private Transaction RequireTransaction() => Transaction ?? throw AmqpException.Precondition("channel is not transactional");

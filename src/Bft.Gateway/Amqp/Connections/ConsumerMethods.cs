@@ -33,7 +33,6 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
     public async Task GetAsync(FieldReader arguments)
     {
         (_, string name, bool needsAck) = (arguments.U16(), channel.QueueNamed(arguments.ShortText()), !arguments.Bits()[0]);
-        Func<bool>? confirmedAreRouted = null;
         await client.Hub.StateLock.WaitUntilAsync(client.Feed.Progress, TryGet, client.Ended);
 
         bool TryGet()
@@ -50,12 +49,6 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
             {
                 client.Host.Pump();
                 isKnown = queue.TryPeek(out head);
-            }
-
-            if (isKnown && head is null)
-            {
-                confirmedAreRouted ??= client.Feed.EarlyConfirms.AllRouted(isShort: true);
-                isKnown = confirmedAreRouted();
             }
 
             if (isKnown && head is null)

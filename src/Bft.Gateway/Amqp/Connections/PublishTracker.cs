@@ -202,7 +202,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     {
         Content? address = message.Address;
         message.Address = null;
-        if (address is not null && _confirmedEarly == _certified.Count + _routed.Count - 1
+        if (address is not null && !client.Feed.EarlyConfirms.IsPaused && _confirmedEarly == _certified.Count + _routed.Count - 1
             && message.Item.Certified?.Result is { } batch && !client.Feed.HasRouted(batch, message.Item.Index)
             && client.Host.IsSureToQueue(address) && Role.IsSafe(Role.Mark(Hub.Time.Moment)))
         {

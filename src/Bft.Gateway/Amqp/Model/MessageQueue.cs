@@ -65,6 +65,10 @@ internal sealed class MessageQueue : Declaration
 
     private bool IsTooLong => Store.Ready > Settings.LengthMax || Store.ReadyBytes > Settings.BytesMax;
 
+    /// <summary>Tells whether a message just joins the end of this queue, whatever it holds and whoever comes or goes.</summary>
+    public bool SimplyAppends(Content content) => Owner is null && content.TimeToLiveMs != 0
+        && Settings is { IsAutoDelete: false, LengthMax: null, BytesMax: null, PriorityMax: 0, TimeToLiveMs: not 0 };
+
     /// <summary>Takes a message. Returns false if the queue is full and rejects new ones.</summary>
     /// <param name="message">A new reference to it.</param>
     /// <param name="content">Its content.</param>

@@ -60,9 +60,6 @@ internal sealed record QueueSettings(bool IsDurable, bool IsAutoDelete, FieldTab
 
     public long PriorityMax { get; } = Arguments["x-max-priority"]?.Integer ?? 0;
 
-    /// <summary>Whether a message simply joins the end of the queue, whatever the queue holds and whoever consumes it.</summary>
-    public bool IsPlain => LengthMax is null && BytesMax is null && PriorityMax == 0 && TimeToLiveMs != 0;
-
     /// <summary>Only a quorum queue has this limit. A negative one means none.</summary>
     public long? ReturnsMax { get; } = Arguments["x-delivery-limit"]?.Integer is >= 0 and long limit ? limit : null;
 

@@ -147,7 +147,7 @@ internal sealed class VirtualHost
         isDurable |= Crypto.Planted.Is("gateway-confirms-transient-route");
 #endif
         return _targets.Count > 0 && !IsRecovering && !Room.IsNearlyFull
-            && _targets.TrueForAll(queue => queue.Settings.IsPlain && (isDurable || !queue.IsSaved));
+            && _targets.TrueForAll(queue => queue.SimplyAppends(content) && (isDurable || !queue.IsSaved));
     }
 
     /// <summary>Tells whether a run that crashed had the message, and may have passed it on.</summary>
