@@ -151,7 +151,10 @@ public static class NodeHost
         };
         peers.NeedsLeavers = () => !driver.IsServingReaders;
         move.SaveCopy();
-        ScrubThread scrub = new(disk, journal.Journal, store, mailbox, Path.Combine(options.DataDirectory, "scrub"), options.ScrubBytesPerSecond, options.ScrubInterval);
+        ScrubThread scrub = new(disk, journal.Journal, store, mailbox, Path.Combine(options.DataDirectory, "scrub"), options.ScrubBytesPerSecond, options.ScrubInterval)
+        {
+            Missing = journal.MissingSegments,
+        };
         WitnessCore core = new(driver, mailbox) { Instruments = instruments };
         Run run = role.Memory.NextRun(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), BitConverter.ToUInt16(RandomNumberGenerator.GetBytes(sizeof(ushort))));
         IdleMemoryTrimmer trimmer = new(identity.Index, IdleMemoryTrimmer.Collect);

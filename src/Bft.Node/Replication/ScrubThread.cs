@@ -17,13 +17,11 @@ internal sealed class ScrubThread(IDisk disk, Journal journal, BatchStore store,
     /// <summary>Each object is read in one round of this many. A prime number spreads them evenly.</summary>
     private const int ObjectRounds = 29;
 
+    /// <summary>The segments that the start did not find. They are checked first, even without a scrub.</summary>
+    public long[] Missing { get; init; } = [];
+
     public Task RunAsync(CancellationToken stopping)
     {
-        if (bytesPerSecond <= 0)
-        {
-            return Task.CompletedTask;
-        }
-
         TaskCompletionSource ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Thread thread = new(RunToEnd) { Name = "scrub", IsBackground = true, Priority = ThreadPriority.Lowest };
         thread.Start();
@@ -50,7 +48,12 @@ internal sealed class ScrubThread(IDisk disk, Journal journal, BatchStore store,
         (long done, DateTimeOffset begun) = ReadPlace();
         using StoreWaiting waiting = StoreWaiting.Allow();
         using Scrub scrub = new(disk, journal, store, done);
-        while (!stopping.IsCancellationRequested)
+        foreach (Scrubbed missing in scrub.CheckMissing(Missing))
+        {
+            core.Post(new ScrubbedInput(missing));
+        }
+
+        while (bytesPerSecond > 0 && !stopping.IsCancellationRequested)
         {
             // More to wait than the whole interval: the clock was set back.
             if (scrub.Done == 0 && begun + interval - DateTimeOffset.UtcNow is { Ticks: > 0 } rest && rest <= interval)

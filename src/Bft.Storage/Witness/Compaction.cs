@@ -39,6 +39,9 @@ internal sealed class Compaction(BatchStore store, Journal journal)
             : EmptiestFirst(suspects).Where(segment => segment.IsPadded).Sum(segment => segment.Unused);
     }
 
+    /// <summary>Segments that the index names and the journal lacks. Their files were gone at the start.</summary>
+    public long[] MissingSegments() => [.. Live.Keys.Where(number => !journal.Holds(number))];
+
     /// <summary>Segments that hold pages, in either copy.</summary>
     public HashSet<long> PageSegments() => [.. Pages().Keys.SelectMany(first => (long[])[first, first + 1])];
 

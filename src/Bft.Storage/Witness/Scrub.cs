@@ -18,7 +18,6 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
 {
     private readonly Dictionary<long, long> _ends = []; // bound: the journal's segments
     private readonly Queue<long> _listed = new(); // the same
-    private Queue<long> _missing = new(); // bound: the segments that the index names
     private BlockCursor? _cursor;
     private (long Segment, ulong Mark) _before;
     private string? _fault;
@@ -36,14 +35,6 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
         if (_ends.Count == 0)
         {
             FindEnds();
-        }
-
-        while (_missing.TryDequeue(out long missing))
-        {
-            if (StoredParts.Check(store, [missing]).GetValueOrDefault(missing) == JournalReadStatus.Damaged)
-            {
-                return new Scrubbed(BlockHeader.Bytes, missing, BatchStore.MissingFile);
-            }
         }
 
         long segment = _cursor?.Segment ?? NextSegment();
@@ -97,6 +88,13 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
         _cursor?.File.Dispose();
         _cursor = null;
     }
+
+    /// <summary>Notes all that was stored in missing segments as damaged, and returns those that held anything.</summary>
+    internal Scrubbed[] CheckMissing(long[] segments) => segments.Length == 0 ? [] :
+    [
+        .. StoredParts.Check(store, segments).Where(one => one.Value == JournalReadStatus.Damaged)
+            .Select(one => new Scrubbed(BlockHeader.Bytes, one.Key, BatchStore.MissingFile)),
+    ];
 
     private string? Leave(long segment)
     {
@@ -152,8 +150,6 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
                 }
             });
         }
-
-        _missing = new Queue<long>(_ends.Keys.Where(segment => !journal.Holds(segment)).Order());
 
         void Reach(long segment, long end) => _ends[segment] = Math.Max(end, _ends.GetValueOrDefault(segment));
     }

@@ -91,6 +91,9 @@ public sealed class WitnessJournal : IDisposable
     /// </summary>
     internal Func<IEnumerable<byte[]>> Directory { get; set; }
 
+    /// <inheritdoc cref="Compaction.MissingSegments"/>
+    internal long[] MissingSegments { get; private set; } = [];
+
     /// <summary>The next tick has nothing to do that cannot wait for a second.</summary>
     internal bool IsIdle => Journal.IsQuiet && !_isDeletionDue && !_isSharedDue && _storedSinceLook < _segmentBytes / 4
         && _retention?.Pending.IsEmpty != false && !IsCheckpointDue;
@@ -129,6 +132,7 @@ public sealed class WitnessJournal : IDisposable
         Compaction compaction = new(store, journal.Journal);
         journal._cutBytes = compaction.CutBytes(options.SegmentBytes, wasCompacted: !journal._hasAll || store.HasPurges);
         journal._paddingBytes = compaction.PaddingBytes(options.PaddingBytesMax);
+        journal.MissingSegments = compaction.MissingSegments();
         journal.OnPurged(replay.PurgedBytes);
         options.Tier?.Plan = TierPlan.Of(journal.Journal, store, wanted: []);
         if (!replay.HasIdentity)

@@ -187,7 +187,7 @@ public sealed class TrickleTests : IDisposable
     }
 
     [Fact]
-    public void S2_an_old_segment_that_is_missing_at_the_start_is_damage_which_the_scrub_finds()
+    public void S2_an_old_segment_that_is_missing_at_the_start_is_known_at_once_and_is_damage()
     {
         SimulatedDisk disk = new();
         TestStream stream = _cluster.Stream();
@@ -202,7 +202,8 @@ public sealed class TrickleTests : IDisposable
         using StoringWitness witness = Open(disk, run: 2);
         using Scrub scrub = new(disk, witness.Store.Journal!, witness.Store);
 
-        Assert.Equal(new Scrubbed(BlockHeader.Bytes, lost, "the file is missing."), scrub.Next());
+        Assert.Equal([lost], witness.Journal.MissingSegments);
+        Assert.Equal([new Scrubbed(BlockHeader.Bytes, lost, "the file is missing.")], scrub.CheckMissing([lost]));
         Assert.True(witness.Store.Damages.Contains(new DamagedPart(stream.Id, Sequence.Zero)));
         Assert.Equal(JournalReadStatus.Damaged, Assert.Throws<StoreDamageException>(() => CheckReads(witness, stream)).Reading.Status);
     }
