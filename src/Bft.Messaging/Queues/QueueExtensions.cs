@@ -118,13 +118,14 @@ public static class QueueExtensions
     {
         while (!opening.IsCompleted)
         {
-            if (RoomCheck.WhyNoRoom(bus.Client) is { } why)
+            await opening.WaitAsync(TimeSpan.FromSeconds(2)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+            // One refusal explains an opening that is late, because a crowd of workers also makes witnesses slow to answer.
+            if (!opening.IsCompleted && RoomCheck.WhyNoRoom(bus.Client, witnesses: 1) is { } why)
             {
                 bus.Report(BusNoticeKind.NoRoom, new Topic(topic), null, $"This worker waits, because {why}");
                 return;
             }
-
-            await opening.WaitAsync(TimeSpan.FromSeconds(1)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

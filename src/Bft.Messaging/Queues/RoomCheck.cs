@@ -12,8 +12,8 @@ internal sealed class RoomCheck(BftClient client, Topic topic)
     private readonly long _patienceMs = RecentMs + Random.Shared.Next(RecentMs);
     private long _patientUntilMs;
 
-    /// <summary>Returns why the witnesses have just refused calls of a client's key, or null.</summary>
-    public static string? WhyNoRoom(BftClient client) => client.RoomRefusals.Within(RecentMs, client.Cluster.Committee.Size) is { } why
+    /// <summary>Returns why so many witnesses have just refused calls of a client's key, or null.</summary>
+    public static string? WhyNoRoom(BftClient client, int witnesses) => client.RoomRefusals.Within(RecentMs, witnesses) is { } why
         ? $"the witnesses have no room for another call: {why}"
         : null;
 
@@ -23,7 +23,9 @@ internal sealed class RoomCheck(BftClient client, Topic topic)
     /// <exception cref="SubscriptionRefusedException">The worker should close its calls, and try again later.</exception>
     public void ThrowIfNoRoom()
     {
-        if (Environment.TickCount64 >= Volatile.Read(ref _patientUntilMs) && WhyNoRoom(client) is { } why)
+        // Without f + 1 witnesses, the others are no quorum.
+        if (Environment.TickCount64 >= Volatile.Read(ref _patientUntilMs)
+            && WhyNoRoom(client, client.Cluster.Committee.Size.OneCorrect) is { } why)
         {
             throw new SubscriptionRefusedException(topic, why) { IsOutOfCalls = true };
         }

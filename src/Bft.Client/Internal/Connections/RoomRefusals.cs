@@ -10,11 +10,11 @@ internal sealed class RoomRefusals
 
     public void Add(WitnessIndex witness, string reason) => _latest[witness] = (Environment.TickCount64, reason);
 
-    /// <summary>Returns a reason if f + 1 witnesses have refused within a time, so that the others are no quorum.</summary>
-    public string? Within(long milliseconds, CommitteeSize size)
+    /// <summary>Returns a reason if so many witnesses have refused within a time.</summary>
+    public string? Within(long milliseconds, int witnesses)
     {
         long since = Environment.TickCount64 - milliseconds;
         string[] reasons = [.. _latest.Where(one => one.Value.AtMs >= since).Select(one => one.Value.Reason)];
-        return reasons.Length >= size.OneCorrect ? reasons[0] : null;
+        return reasons.Length >= witnesses ? reasons[0] : null;
     }
 }
