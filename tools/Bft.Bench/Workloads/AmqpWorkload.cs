@@ -101,7 +101,6 @@ internal static class AmqpWorkload
         }
     }
 
-    /// <summary>The ratio is the median of the rounds' own ratios.</summary>
     private static List<Figure> FiguresOf(List<double>[] rates, int size, BenchOptions options)
     {
         List<Figure> figures =
@@ -114,7 +113,7 @@ internal static class AmqpWorkload
         if (rates is [var own, var peer])
         {
             figures.Add(new("rabbitmqPerSecond", "the same with rabbitmq", FaultyWorkload.Median(peer)));
-            figures.Add(new("ackedRatioToRabbitmq", "bft / rabbitmq", FaultyWorkload.Median(own.Zip(peer, (a, b) => a / b)), "N2"));
+            figures.Add(new("ackedRatioToRabbitmq", "bft / rabbitmq", FaultyWorkload.RatioOfMedians(own, peer), "N2"));
         }
 
         return figures;

@@ -101,6 +101,8 @@ internal static class FaultyWorkload
         yield return new("burntProcessors", "processors burnt without the fault (median)", Median(rounds.Select(round => round.Burnt)), "N2");
     }
 
+    internal static double RatioOfMedians(IEnumerable<double> own, IEnumerable<double> peer) => Median(own) / Median(peer);
+
     internal static double Median(IEnumerable<double> values)
     {
         double[] sorted = [.. values.Order()];

@@ -95,11 +95,10 @@ internal static class QueuesWorkload
         new("unevenSeconds", "time to finish them (s)", FaultyWorkload.Median(contender.Seconds), "N2"),
     ];
 
-    /// <summary>Each ratio is the median of the rounds' own ratios.</summary>
     private static Figure[] Ratios(Contender own, Contender peer) =>
     [
-        new("ackedRatioToRabbitmq", "jobs/s, bft / rabbitmq", FaultyWorkload.Median(own.Rates.Zip(peer.Rates, (a, b) => a / b)), "N2"),
-        new("unevenRatioToRabbitmq", "time, bft / rabbitmq", FaultyWorkload.Median(own.Seconds.Zip(peer.Seconds, (a, b) => a / b)), "N2"),
+        new("ackedRatioToRabbitmq", "jobs/s, bft / rabbitmq", FaultyWorkload.RatioOfMedians(own.Rates, peer.Rates), "N2"),
+        new("unevenRatioToRabbitmq", "time, bft / rabbitmq", FaultyWorkload.RatioOfMedians(own.Seconds, peer.Seconds), "N2"),
     ];
 
     private sealed record Contender(string Name, JobRun Run)
