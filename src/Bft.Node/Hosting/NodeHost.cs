@@ -151,7 +151,8 @@ public static class NodeHost
         };
         peers.NeedsLeavers = () => !driver.IsServingReaders;
         move.SaveCopy();
-        ScrubThread scrub = new(disk, journal.Journal, store, mailbox, Path.Combine(options.DataDirectory, "scrub"), options.ScrubBytesPerSecond, options.ScrubInterval)
+        string scrubPlace = Path.Combine(options.DataDirectory, "scrub");
+        ScrubThread scrub = new(disk, journal.Journal, store, mailbox, scrubPlace, options.ScrubBytesPerSecond, options.ScrubInterval)
         {
             Missing = journal.MissingSegments,
         };

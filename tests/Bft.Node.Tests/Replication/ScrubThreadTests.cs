@@ -98,7 +98,15 @@ public sealed class ScrubThreadTests : IDisposable
     }
 
     [Fact]
-    public void At_a_rate_of_0_nothing_is_read() => Assert.True(New(bytesPerSecond: 0, Day).RunAsync(CancellationToken.None).IsCompletedSuccessfully);
+    public async Task At_a_rate_of_0_nothing_is_read()
+    {
+        Damage("body 1");
+
+        await New(bytesPerSecond: 0, Day).RunAsync(CancellationToken.None).WaitAsync(LocalCluster.Patience);
+
+        Assert.True(_core.IsEmpty);
+        Assert.False(_witness.Store.Damages.Contains(new DamagedPart(_stream.Id, new Sequence(1))));
+    }
 
     private void Store(string body)
     {
