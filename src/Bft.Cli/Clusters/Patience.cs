@@ -8,6 +8,7 @@ internal sealed class Patience : IAsyncDisposable
 {
     /// <summary>Without --timeout: a witness that starts needs a moment, one that is not there never answers.</summary>
     private static readonly TimeSpan FirstAnswer = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan SlowFirstAnswer = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StepMax = TimeSpan.FromMilliseconds(500);
 
@@ -27,7 +28,7 @@ internal sealed class Patience : IAsyncDisposable
     {
         _watch = watch;
         _source = CancellationTokenSource.CreateLinkedTokenSource(interrupted);
-        _watching = WatchAsync(chosen ?? byDefault, chosen ?? FirstAnswer, isWaiting, what);
+        _watching = WatchAsync(chosen ?? byDefault, chosen, isWaiting, what);
     }
 
     /// <summary>Cancelled when the time is over, or by a signal.</summary>
@@ -35,6 +36,9 @@ internal sealed class Patience : IAsyncDisposable
 
     /// <summary>Asked now and then: whether nobody wants any more what is waited for.</summary>
     public Func<bool> IsUnwanted { get; init; } = static () => false;
+
+    /// <summary>Many replicas start at once, and are slow then. So they wait longer once a connection was accepted.</summary>
+    public bool IsReplica { get; init; }
 
     /// <summary>It was given up because nobody wants it.</summary>
     public bool WasUnwanted { get; private set; }
@@ -69,7 +73,7 @@ internal sealed class Patience : IAsyncDisposable
         _source.Dispose();
     }
 
-    private async Task WatchAsync(TimeSpan? timeout, TimeSpan firstAnswer, Func<bool> isWaiting, string what)
+    private async Task WatchAsync(TimeSpan? timeout, TimeSpan? chosenFirstAnswer, Func<bool> isWaiting, string what)
     {
         BusyLine? line = timeout is { } chosen ? new BusyLine(chosen, _watch.Cluster.Committee) : null;
         long since = 0;
@@ -103,6 +107,7 @@ internal sealed class Patience : IAsyncDisposable
 
             // A quorum is not required, because a witness seems lost while its connection is full of a batch.
             bool isBusy = line?.IsBusy(waited, moved) == true && _watch.WasReached && _watch.KnownCause is null;
+            TimeSpan firstAnswer = chosenFirstAnswer ?? (IsReplica && moved.Bytes > 0 ? SlowFirstAnswer : FirstAnswer);
             TimeSpan? limit = _watch.WasReached ? timeout : firstAnswer;
             if (_watch.IsHopeless || (waited > limit && !isBusy))
             {

@@ -82,7 +82,7 @@ internal static class ConsumeCommand
         [
             Topic, Options.Cluster, Options.Identity, Exec, Group, Name, Concurrency, MaxDeliver, AckWait, Drain, RetryDelay,
             RetryBackoff, RetryDelayMax, MaxAckPending, DeadLetters, MessageLoop.Count, SubscribeOptions.Raw,
-            MessageLoop.Timeout, .. HostOptions.OfClient,
+            ConsumeRun.TimeoutOption, .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:

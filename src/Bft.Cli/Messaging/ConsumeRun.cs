@@ -1,3 +1,4 @@
+using System.CommandLine;
 using Bft.Cli.Clusters;
 using Bft.Cli.Output;
 using Bft.Client;
@@ -13,10 +14,17 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
     private long _acknowledged;
     private int _busy;
 
+    public static Option<TimeSpan?> TimeoutOption { get; } = Options.Timeout(
+        "Give up when no job arrives for this long. Default: never. Until a witness has answered, it is 60s, "
+        + "or 10s if none accepts a connection.");
+
     public async Task RunAsync(Connection connection, MessageBus bus, Topic topic)
     {
         await using Patience patience = new(
-            connection.Watch, session.Get(MessageLoop.Timeout), null, () => Volatile.Read(ref _busy) == 0, "no job arrived", session.Interrupted);
+            connection.Watch, session.Get(TimeoutOption), null, () => Volatile.Read(ref _busy) == 0, "no job arrived", session.Interrupted)
+        {
+            IsReplica = true,
+        };
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(patience.Token);
 
         // The command is killed when its time is over, so the consumer needs no timer of its own.
