@@ -20,7 +20,6 @@ internal sealed class Hub : IDisposable
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _publishBytes;
     private long _lastNumber;
-    private long _uses = -1;
     private long _usedAtMs;
 
     public Hub(GatewayProcess process, StateLock stateLock, StateStore state, StateTopic? ownTopic)
@@ -28,6 +27,7 @@ internal sealed class Hub : IDisposable
         Bus = process.Bus;
         Options = process.Options;
         Monitoring = process.Monitoring;
+        Monitoring.OnUsed(); // A new run polls at the full rate at first.
         Access = process.Access;
         StateLock = stateLock;
         State = state;
@@ -195,9 +195,8 @@ internal sealed class Hub : IDisposable
 
     private bool IsUnused()
     {
-        if (Monitoring.HasConnections || _uses != Monitoring.Uses)
+        if (Monitoring.TakeUse())
         {
-            _uses = Monitoring.Uses;
             _usedAtMs = Time.MonotonicMs;
         }
 

@@ -26,7 +26,7 @@ internal sealed class Monitoring : IDisposable
     private long _refused;
     private long _dropped;
     private long _lost;
-    private long _uses;
+    private int _wasUsed;
     private int _connections;
 
     public Monitoring(ILogger log)
@@ -74,12 +74,10 @@ internal sealed class Monitoring : IDisposable
 
     public void OnDelivered() => Interlocked.Increment(ref _delivered);
 
-    /// <summary>The connections and requests so far.</summary>
-    public long Uses => Volatile.Read(ref _uses);
+    /// <summary>Tells whether a client is connected, or whether one has connected or made a request since the last call.</summary>
+    public bool TakeUse() => Interlocked.Exchange(ref _wasUsed, 0) == 1 || Volatile.Read(ref _connections) > 0;
 
-    public bool HasConnections => Volatile.Read(ref _connections) > 0;
-
-    public void OnUsed() => Interlocked.Increment(ref _uses);
+    public void OnUsed() => Volatile.Write(ref _wasUsed, 1);
 
     public void CountConnection(int change)
     {
