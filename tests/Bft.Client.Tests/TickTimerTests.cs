@@ -34,7 +34,7 @@ public sealed class TickTimerTests : IDisposable
         _clock.Pass(10_000);
 
         Assert.Equal(turns, _turns);
-        Assert.Equal(500, _ticks);
+        Assert.Equal(500, _ticks + _timer.Take());
     }
 
     [Fact]

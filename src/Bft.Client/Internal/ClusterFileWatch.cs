@@ -19,9 +19,9 @@ internal static class ClusterFileWatch
             Reload(client, path, unless: client.Options.Cluster);
         }
 
-        using PeriodicTimer timer = new(Interval);
-        while (await timer.WaitForNextTickAsync(disposed).ConfigureAwait(false))
+        while (true)
         {
+            await Task.Delay(Polling.PauseFor(Interval), disposed).ConfigureAwait(false);
             if (files.HasChanged())
             {
                 Reload(client, path, unless: null);

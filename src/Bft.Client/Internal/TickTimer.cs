@@ -5,6 +5,8 @@ namespace Bft.Client;
 /// <summary>Wakes a driver's loop when its <see cref="TickSchedule"/> says so. Only that loop calls it.</summary>
 internal sealed class TickTimer : IDisposable
 {
+    private static readonly TimeSpan LongestSleep = TimeSpan.FromMilliseconds(TickSchedule.SleepMaxMs);
+
     private readonly TickSchedule _schedule = new();
     private readonly TimeProvider _time;
     private readonly long _origin;
@@ -46,7 +48,16 @@ internal sealed class TickTimer : IDisposable
         // The turn may have consumed the wake-up of a timer that fired after Take.
         NoteFiring();
         _schedule.Plan(ticksUntilDue);
-        long dueMs = within is { } time ? Math.Min(_schedule.DueMs, NowMs + (long)time.TotalMilliseconds + 1) : _schedule.DueMs;
+        long dueMs = _schedule.DueMs;
+        if (ticksUntilDue == TickSchedule.Idle)
+        {
+            dueMs = NowMs + (long)Polling.PauseFor(LongestSleep, _time).TotalMilliseconds;
+        }
+
+        if (within is { } time)
+        {
+            dueMs = Math.Min(dueMs, NowMs + (long)time.TotalMilliseconds + 1);
+        }
 
         // A timer that is set for an earlier time stays, because setting it after each input would cost more.
         if (dueMs < _setForMs)

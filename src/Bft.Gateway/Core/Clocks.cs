@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Bft.ServiceDefaults;
 
 namespace Bft.Gateway;
 
@@ -22,7 +21,7 @@ internal static class Clocks
 
         /// <summary>Waits for about an interval, in step with the other periodic work of the process.</summary>
         public ConfiguredTaskAwaitable PauseAboutAsync(TimeSpan interval, CancellationToken cancellationToken) =>
-            time.PauseAsync(Polling.PauseFor(interval), cancellationToken);
+            time.PauseAsync(Polling.PauseFor(interval, time), cancellationToken);
 
         /// <summary>Sets a signal after each interval, until the timer is disposed.</summary>
         public ITimer SetEvery(TimeSpan interval, Signal signal) => time.CreateTimer(_ => signal.Set(), null, interval, interval);

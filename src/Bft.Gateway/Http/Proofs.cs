@@ -21,7 +21,7 @@ internal sealed class Proofs(Hub hub) : IDisposable
     private static readonly TimeSpan ReceiptTimeout = TimeSpan.FromSeconds(30);
 
     private readonly ProofRelay _relay = new(hub.Client);
-    private readonly PublicReaders _public = new(hub.Limits);
+    private readonly Lazy<PublicReaders> _public = new(() => new(hub.Limits)); // Its limiters wake ten times a second.
 
     /// <summary>Returns null for any other route. A served topic whose own name ends in /proofs keeps its event stream.</summary>
     public ProofRequest? Match(string method, string route, string? name) => (method, route, name?.Split('/')) switch
@@ -44,7 +44,7 @@ internal sealed class Proofs(Hub hub) : IDisposable
             return Task.CompletedTask;
         }
 
-        return _public.RunAsync(http.Connection.RemoteIpAddress!, () => ServeAsync(http, request, user: null));
+        return _public.Value.RunAsync(http.Connection.RemoteIpAddress!, () => ServeAsync(http, request, user: null));
     }
 
     public Task ServeAsync(HttpContext http, ProofRequest request, User? user) =>
@@ -53,7 +53,10 @@ internal sealed class Proofs(Hub hub) : IDisposable
     public void Dispose()
     {
         _relay.Dispose();
-        _public.Dispose();
+        if (_public.IsValueCreated)
+        {
+            _public.Value.Dispose();
+        }
     }
 
     private static Cursor CursorOf(Topic topic, string text)

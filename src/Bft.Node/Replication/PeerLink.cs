@@ -148,7 +148,9 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
 
             core.Post(new PeerConnectedInput(Peer));
             Task ended = ReadToEndAsync(call.ResponseStream, outbox);
-            await outbox.WriteAllAsync(call.RequestStream, new HeartbeatFrame(), limits.HeartbeatInterval);
+
+            // The core sends a heartbeat each second. The link adds its own only while the core is stalled.
+            await outbox.WriteAllAsync(call.RequestStream, new HeartbeatFrame(), 2 * limits.HeartbeatInterval);
             await ended;
         }
         catch (Exception e) when (e is RpcException or TimeoutException)

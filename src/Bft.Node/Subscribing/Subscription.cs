@@ -12,7 +12,7 @@ internal sealed class Subscription(SubscriptionFeed feed, Signal signal, TimeSpa
     {
         // A heartbeat follows as soon as the first tips are complete, because a reader that starts at the latest message waits for it.
         bool isFirstAwaited = feed.IsTipsOnly;
-        long heard = Environment.TickCount64;
+        long dueMs = NextHeartbeatMs();
         while (!stopping.IsCancellationRequested)
         {
             barred.ThrowIfCancellationRequested();
@@ -25,12 +25,13 @@ internal sealed class Subscription(SubscriptionFeed feed, Signal signal, TimeSpa
                 return;
             }
 
-            TimeSpan left = heartbeat - TimeSpan.FromMilliseconds(Environment.TickCount64 - heard);
+            TimeSpan left = TimeSpan.FromMilliseconds(dueMs - Environment.TickCount64);
             if (left <= TimeSpan.Zero || (isFirstAwaited && !changed.IsCompleted))
             {
                 // Also in a busy topic, for what it says about the tips (R4).
                 await writer.WriteAsync(feed.ToHeartbeat());
-                (heard, isFirstAwaited) = (Environment.TickCount64, false);
+                dueMs = NextHeartbeatMs();
+                isFirstAwaited = false;
             }
             else if (!served)
             {
@@ -42,4 +43,6 @@ internal sealed class Subscription(SubscriptionFeed feed, Signal signal, TimeSpa
         await writer.WriteAsync(new EndFrame(EndReason.ShuttingDown,
             "the witness is shutting down; resume at another witness"));
     }
+
+    private long NextHeartbeatMs() => Environment.TickCount64 + (long)Polling.PauseFor(heartbeat).TotalMilliseconds;
 }

@@ -190,7 +190,7 @@ internal sealed class StateTopic
             Role.SnapshotAgeMaxMs = (long?)policy?.RetainAge?.TotalMilliseconds / 4;
             RunEffects effects = Role.Advance(Time.Moment);
             phase = Role.Phase;
-            timer.Change(TimeSpan.FromMilliseconds(Role.PauseMs), Timeout.InfiniteTimeSpan);
+            timer.Change(Polling.PauseFor(TimeSpan.FromMilliseconds(Role.PauseMs), Time), Timeout.InfiniteTimeSpan);
             if (Role.IsSuperseded || Role.IsCutOff)
             {
                 _displaced.TrySetResult(
