@@ -28,13 +28,13 @@ public readonly record struct CommitteeSize
     public int Count => _count != 0 ? _count : throw new InvalidOperationException("default(CommitteeSize) has no witness count.");
 
     /// <summary>How many witnesses may be faulty in any way: f = ⌊(n − 1) / 3⌋.</summary>
-    public int FaultyMax => (Count - 1) / 3;
+    public int FaultyMax => FaultyOf(Count);
 
     /// <summary>Votes that certify a batch: ⌊(n + f) / 2⌋ + 1, which is 2f + 1 when n = 3f + 1.</summary>
 #if PLANTED
-    public int Quorum => Crypto.Planted.Is("quorum-2f") ? 2 * FaultyMax : Crypto.Planted.Is("quorum-2f1") ? (2 * FaultyMax) + 1 : ((Count + FaultyMax) / 2) + 1;
+    public int Quorum => Crypto.Planted.Is("quorum-2f") ? 2 * FaultyMax : Crypto.Planted.Is("quorum-2f1") ? (2 * FaultyMax) + 1 : QuorumOf(Count);
 #else
-    public int Quorum => ((Count + FaultyMax) / 2) + 1;
+    public int Quorum => QuorumOf(Count);
 #endif
 
     /// <summary>The smallest number of witnesses that must include a correct one: f + 1.</summary>
@@ -49,4 +49,9 @@ public readonly record struct CommitteeSize
 
     /// <summary>R9: returns the lowest value that f + 1 claims do not exceed, or the default value if there are fewer.</summary>
     public T? LowestCredible<T>(IEnumerable<T> claims) => claims.Order().ElementAtOrDefault(FaultyMax);
+
+    /// <summary>O1: orderers have the same thresholds, but may be fewer than <see cref="Min"/>.</summary>
+    internal static int FaultyOf(int count) => (count - 1) / 3;
+
+    internal static int QuorumOf(int count) => ((count + FaultyOf(count)) / 2) + 1;
 }

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Receipts;
@@ -45,6 +46,7 @@ public sealed record Receipt(
     private const byte Version = 1;
     private const byte VersionWithChanges = 2;
     private const byte VersionWithTimestamp = 3;
+    private const byte VersionWithOrder = 4;
     private const int ChainMax = 4096;
     private const int ChunkFixedLength = 4 + 4 + 1;
 
@@ -59,6 +61,9 @@ public sealed record Receipt(
 
     /// <summary>H3: the heads that prove by when the batch existed, if there are any.</summary>
     internal IReadOnlyList<StreamHead> Timestamp { get; init; } = [];
+
+    /// <summary>O10: the cut that gives the batch its position in an ordered topic, if the receipt has one.</summary>
+    internal OrderProof? Order { get; init; }
 
     /// <summary>Creates a receipt for some or all messages of a batch.</summary>
     /// <param name="batch">The batch, with its body.</param>
@@ -104,13 +109,17 @@ public sealed record Receipt(
     /// <summary>Encodes the receipt in the format that <see cref="TryParse"/> and <c>bft verify</c> read.</summary>
     public byte[] Encode()
     {
-        byte[] timestamp = Timestamp is [] ? [] : [(byte)Timestamp.Count, .. Timestamp.SelectMany(head => head.Encode())];
-        byte version = timestamp.Length > 0 ? VersionWithTimestamp : Changes.IsEmpty ? Version : VersionWithChanges;
+        byte version = Order is not null ? VersionWithOrder
+            : Timestamp is not [] ? VersionWithTimestamp
+            : Changes.IsEmpty ? Version : VersionWithChanges;
+        byte[] proofs = version < VersionWithTimestamp
+            ? []
+            : [(byte)Timestamp.Count, .. Timestamp.SelectMany(head => head.Encode()), .. Order?.Encode() ?? []];
         int length = PrefixLength + 1 + (version == Version ? 0 : 4 + Changes.Length)
             + 2 + Statement.Bytes.Length + Signature.Length + 4 + Certificate.Bytes.Length
             + 2 + Chain.Sum(statement => 2 + statement.Length)
             + LengthOf(Table) + 4 + Chunks.Sum(LengthOf)
-            + 4 + (Positions.Count * 4) + timestamp.Length;
+            + 4 + (Positions.Count * 4) + proofs.Length;
         byte[] bytes = new byte[length];
         StatementWriter writer = new(bytes);
         writer.U32((uint)(length - PrefixLength));
@@ -146,7 +155,7 @@ public sealed record Receipt(
             writer.U32((uint)position);
         }
 
-        writer.Bytes(timestamp);
+        writer.Bytes(proofs);
         return bytes;
     }
 
@@ -170,7 +179,7 @@ public sealed record Receipt(
         StatementReader reader = new(own.Span);
         int version = reader.U8();
         ReadOnlyMemory<byte> changes = version > Version ? Last(ref reader, own, reader.Bytes(reader.Count(Committee.ChainLengthMax)).Length) : default;
-        reader.Require(version is Version or VersionWithTimestamp || (version == VersionWithChanges && !changes.IsEmpty));
+        reader.Require(version is Version or VersionWithTimestamp or VersionWithOrder || (version == VersionWithChanges && !changes.IsEmpty));
         SignedStatement statement = new(TakeStatement(ref reader, own), reader.Signature());
         reader.Require(QuorumCertificate.TryParse(reader.Bytes(reader.Count(QuorumCertificate.LengthMax)), out QuorumCertificate? certificate));
         List<ReadOnlyMemory<byte>> chain = [];
@@ -193,9 +202,11 @@ public sealed record Receipt(
             reader.Require(i == 0 || positions[i - 1] < positions[i]);
         }
 
-        List<StreamHead> timestamp = version == VersionWithTimestamp ? ReadTimestamp(ref reader) : [];
+        List<StreamHead> timestamp = version >= VersionWithTimestamp ? ReadTimestamp(ref reader) : [];
+        reader.Require(version != VersionWithTimestamp || timestamp is not []);
+        OrderProof? order = version == VersionWithOrder ? OrderProof.Read(ref reader) : null;
         receipt = reader.IsComplete
-            ? new Receipt(statement, certificate!, chain, table, chunks, positions) { Changes = changes, Timestamp = timestamp }
+            ? new Receipt(statement, certificate!, chain, table, chunks, positions) { Changes = changes, Timestamp = timestamp, Order = order }
             : null;
         return receipt is not null;
     }
@@ -204,7 +215,6 @@ public sealed record Receipt(
     {
         List<StreamHead> heads = [];
         int count = reader.U8();
-        reader.Require(count > 0);
         while (heads.Count < count && StreamHead.Read(ref reader) is { } head)
         {
             reader.Require(heads is [] || (heads[^1].Head.Witness < head.Head.Witness && heads[^1].Head.Epoch == head.Head.Epoch));

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Receipts;
@@ -64,8 +65,18 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
             return false;
         }
 
+        CharterChain? order = receipt.Order?.Verify(receipt.Order.Begin(_newest.Cluster, statement.Statement.Header.Topic, scheme));
+        long? position = receipt.Order?.Final.Cut.PositionOf(statement.Reference.Slot);
+        if (receipt.Order is not null && (order is null || position is null))
+        {
+            reason = order is null ? RejectReason.BadSignature : RejectReason.OtherSlot;
+            return false;
+        }
+
         verified = new VerifiedReceipt(statement, certificate, messages)
         {
+            Order = order is null ? null : new VerifiedOrder(order),
+            OrderPosition = position is { } batch ? new OrderPosition(batch) : null,
             Range = range,
             Selection = new BodySelection(table, receipt.Table, receipt.Chunks),
             ExistedByMs = receipt.Timestamp.Max(one => (long?)one.Head.TimeMs),

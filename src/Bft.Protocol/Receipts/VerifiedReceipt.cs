@@ -1,5 +1,6 @@
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Receipts;
@@ -43,6 +44,12 @@ public sealed class VerifiedReceipt
 
     /// <summary>The epoch whose witnesses have signed that time.</summary>
     public Epoch? TimestampEpoch { get; internal init; }
+
+    /// <summary>The order that gives the batch a position, or null if the receipt has none. Check that it is the one you expect.</summary>
+    public VerifiedOrder? Order { get; internal init; }
+
+    /// <summary>The position of the batch's first message in that order.</summary>
+    public OrderPosition? OrderPosition { get; internal init; }
 
     /// <summary>The proven messages, in position order. There is at least one.</summary>
     public IReadOnlyList<ProvenMessage> Messages { get; }

@@ -60,6 +60,16 @@ internal ref struct StatementReader(ReadOnlySpan<byte> bytes)
         return sequence;
     }
 
+    /// <summary>Reads a number with the bound of a sequence, so that sums of a few cannot overflow.</summary>
+    public long Number() => (long)Sequence().Value;
+
+    public bool Flag()
+    {
+        byte value = U8();
+        _failed |= value > 1;
+        return !_failed && value == 1;
+    }
+
     public Incarnation Incarnation() => new(U64(), U64());
 
     public Topic Topic()

@@ -36,5 +36,11 @@ public static class StatementTag
 
     internal static ReadOnlySpan<byte> Head => "bft.head\0\0\0\0\0\0\0\u0001"u8;
 
+    internal static ReadOnlySpan<byte> Order => "bft.order\0\0\0\0\0\0\u0001"u8;
+
+    internal static ReadOnlySpan<byte> OrderVote => "bft.ordervote\0\0\u0001"u8;
+
+    internal static ReadOnlySpan<byte> OrderRecord => "bft.orderrecord\u0001"u8;
+
     internal static ReadOnlySpan<byte> Name => "bft.name\0\0\0\0\0\0\0\u0001"u8;
 }
