@@ -42,6 +42,9 @@ public sealed partial class ClusterFile
     public AppendOnlyPromise? PromiseOf(Topic topic) =>
         EnforcedPromiseOf(topic) is null ? null : Directory.Promises.Confirmed.GetValueOrDefault(topic);
 
+    /// <summary>Returns the id of a topic's order, or null if the topic is not ordered.</summary>
+    public Digest? OrderOf(Topic topic) => Directory.OrderOf(topic.Name)?.OrderId;
+
     /// <summary>A1: returns a promise even before its confirmation.</summary>
     internal AppendOnlyPromise? EnforcedPromiseOf(Topic topic) =>
         Directory.Promises.Made.TryGetValue(topic, out AppendOnlyPromise? promise) && !Overrules(topic, promise) ? promise : null;
@@ -122,6 +125,11 @@ public sealed partial class ClusterFile
             return listed;
         }
 
+        if (BuiltInTopics.OrderedBy(topic.Name) is { } ordered)
+        {
+            return OrderEntryOf(ordered);
+        }
+
         Organisation? owner = Directory.OwnerOf(topic);
         DirectoryTopic? published = Directory.EntriesOf(owner?.Name)?.TopicFor(topic.Name);
         DirectoryTopic? wider = published ?? listed;
@@ -153,9 +161,38 @@ public sealed partial class ClusterFile
     private bool Overrules(Topic topic, AppendOnlyPromise promise) => ListedFor(topic) is { Pattern: not "*" } listed
         && (listed.RetainBytes is not null || listed.RetainAge < (promise.Age ?? TimeSpan.MaxValue));
 
-    private TopicPolicy? CombinedFor(Topic topic) => EntryFor(topic, out PolicySource source) is { } entry
-        ? PolicyOf(entry) with { UntilDone = ConsumersOf(topic, entry, source) }
-        : null;
+    private TopicPolicy? CombinedFor(Topic topic)
+    {
+        if (EntryFor(topic, out PolicySource source) is not { } entry)
+        {
+            return null;
+        }
+
+        if (source == PolicySource.Directory && Directory.OrderOf(topic.Name) is { } order)
+        {
+            entry = entry with { Readers = [.. entry.Readers, .. NamesOf(order.Keys)] };
+        }
+
+        return PolicyOf(entry) with { UntilDone = ConsumersOf(topic, entry, source) };
+    }
+
+    /// <summary>O1: the records are kept by age alone, so that no orderer can push out those of another.</summary>
+    /// <remarks>A publisher may read them too, because it may wait for its message's position.</remarks>
+    private DirectoryTopic? OrderEntryOf(string ordered)
+    {
+        if (Directory.OrderOf(ordered) is not { } order || EntryFor(new Topic(ordered), out _) is not { } entry)
+        {
+            return null;
+        }
+
+        string[] orderers = [.. NamesOf(order.Keys)];
+        string[] admins = [.. NamesOf(Directory.Ownership.OwnerOf(ordered)!.Admins)];
+        return new DirectoryTopic(BuiltInTopics.Order + ordered, orderers, [.. orderers, .. admins, .. entry.Readers, .. entry.Publishers])
+        {
+            RetainAge = entry.RetainAge + TimeSpan.FromMinutes(1),
+            RetainHistoryAge = entry.RetainAge + TimeSpan.FromMinutes(1),
+        };
+    }
 
     /// <summary>U1: a consumer that could lose its own state or its copies could never free its backlog.</summary>
     private IReadOnlyList<string> ConsumersOf(Topic topic, DirectoryTopic entry, PolicySource source)

@@ -164,6 +164,10 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         PurgeRequest[] due = [.. _edit.Purges.Where(one => one.IsFirst == isFirst)];
         TopicInfo[] found = await host.FindAsync(_edit, due).ConfigureAwait(false);
         _purged.AddRange(found);
+
+        // O1: an order's records go first, so that none about a later message is purged.
+        await CloseAndPurgeAsync(await PurgesOfAsync([.. found.Where(one => host.Settings.OrderOf(one.Topic) is not null)
+            .Select(one => new Topic(BuiltInTopics.Order + one.Topic.Name))]).ConfigureAwait(false)).ConfigureAwait(false);
         TopicInfo[] copies = await FindCopiesAsync(found).ConfigureAwait(false);
         _purged.AddRange(copies);
         Topic[] topics = [.. copies.Concat(found).Select(one => one.Topic).Union(isFirst ? [] : _edit.NamedPurges)

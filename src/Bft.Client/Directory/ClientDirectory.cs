@@ -141,7 +141,12 @@ public sealed class ClientDirectory
     public async Task<DirectoryEdit> EditAsync(CancellationToken cancellationToken = default)
     {
         bool hasReadAll = await Follower.RefreshOwnAsync(cancellationToken).ConfigureAwait(false);
-        return new DirectoryEdit(_client.Cluster, _client.Identity, Ed25519.Instance) { UnknownNames = hasReadAll ? null : [] };
+        return new DirectoryEdit(_client.Cluster, _client.Identity, Ed25519.Instance)
+        {
+            UnknownNames = hasReadAll ? null : [],
+            Signer = _client.Committees.Current.Session.Signer,
+            ClockMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
+        };
     }
 
     /// <summary>

@@ -14,6 +14,9 @@ internal static class BuiltInTopics
     public const string GatewayStatus = "gateway-status/";
     public const string Parked = "$bft/parked/";
 
+    /// <summary>O1: the records of an ordered topic. They follow that topic, and not a client or group as the others do.</summary>
+    public const string Order = "$bft/order/";
+
     private const int ParkedHashLength = 32;
 
     private static readonly string[] Prefixes = [Inbox, Reply, Progress, Dead, Gateway, GatewayStatus, Parked];
@@ -36,6 +39,10 @@ internal static class BuiltInTopics
 
         return null;
     }
+
+    /// <summary>Returns the ordered topic whose records a topic holds, or null for any other topic.</summary>
+    public static string? OrderedBy(string topic) =>
+        topic.Length > Order.Length && topic.StartsWith(Order, StringComparison.Ordinal) ? topic[Order.Length..] : null;
 
     public static bool Includes(string topic) => Split(topic) is not null || topic == Keys.Name;
 

@@ -98,6 +98,14 @@ public sealed class ClusterDirectory
     internal DirectoryGroup? GroupOf(string name) =>
         EntriesOf(Ownership.OwnerOf(BuiltInTopics.Progress + name)?.Name)?.Find(EntryKind.Group, name) as DirectoryGroup;
 
+    /// <summary>O1: an order counts only beside its topic's own entry, so that <c>topicsMax</c> bounds the orders too.</summary>
+    internal TopicOrder? OrderOf(string topic) =>
+        EntriesOf(Ownership.OwnerOf(topic)?.Name) is { } entries && entries.Find(EntryKind.Topic, topic) is DirectoryTopic
+            ? entries.Find(EntryKind.Order, topic) as TopicOrder
+            : null;
+
+    internal IEnumerable<TopicOrder> Orders => All<TopicOrder>().Where(order => OrderOf(order.Name) is not null);
+
     internal SignedRecord? PurgeOf(Topic topic) =>
         EntriesOf(OwnerOf(topic)?.Name) is { } entries
         && entries.Records.TryGetValue(new(EntryKind.Purge, topic.Name), out SignedRecord found) ? found : null;

@@ -1,6 +1,7 @@
 using System.Text;
 using Bft.Crypto;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Verification;
 
 namespace Bft.Configuration;
@@ -78,6 +79,13 @@ internal static class DirectoryCodec
             case TopicConsumers held:
                 writer.List(held.Consumers, writer.Name);
                 break;
+            case TopicOrder order:
+                StatementWriter charters = new(new byte[order.Genesis.Length + order.Wanted.Length]);
+                order.Genesis.Write(ref charters);
+                order.Wanted.Write(ref charters);
+                writer.Write(charters.Written);
+                writer.List(order.Former, writer.Key);
+                break;
             case TopicPromise promise:
                 writer.Numbers(SecondsOf(promise.Promise.Age));
                 break;
@@ -109,10 +117,14 @@ internal static class DirectoryCodec
             EntryKind.Closing => new TopicClosing(name),
             EntryKind.Promise => new TopicPromise(name, new AppendOnlyPromise(version, ReadAge(ref reader))),
             EntryKind.Consumers => new TopicConsumers(name, ReadList(ref reader, TopicConsumers.CountMax, ReadName)),
+            EntryKind.Order when OrderGenesis.Read(ref reader) is { } genesis => new TopicOrder(
+                name, genesis, Charter.Read(ref reader),
+                ReadList(ref reader, TopicOrder.FormerMax, static (ref StatementReader from) => from.PublicKey())),
             (EntryKind)PurgedTopicRemoval => new Removal(EntryKind.Topic, name) { HasPurged = true },
             _ => new Removal((EntryKind)(first ^ RemovalBit), name),
         };
-        reader.Require(entry is not Removal { Kind: < EntryKind.Client or > EntryKind.Group } && version <= Sequence.MaxValue);
+        reader.Require(entry is not Removal { Kind: (< EntryKind.Client or > EntryKind.Group) and not EntryKind.Order }
+            && version <= Sequence.MaxValue);
         return new DirectoryRecord(entry, version);
     }
 

@@ -62,9 +62,9 @@ public sealed partial class DirectoryEdit
         {
             int bytes = DirectoryCodec.Encode(record).Length;
 
-            // D6: a party of 0.3.0 ignores the whole of a change that names consumers.
+            // D6: a party of 0.3.0 ignores the whole of a change that names consumers or orderers.
             if (bytes > room || changes[^1].Count == DirectoryChange.RecordsMax
-                || record.Entry is TopicConsumers != changes[^1][0].Entry is TopicConsumers)
+                || record.Entry.Id.Kind >= EntryKind.Consumers != changes[^1][0].Entry.Id.Kind >= EntryKind.Consumers)
             {
                 changes.Add([]);
                 room = RecordBytesMax - (record.Entry is TopicPurge ? PurgeConsent.LengthFor(Cluster.Committee.Size) : 0);
@@ -275,6 +275,7 @@ public sealed partial class DirectoryEdit
             Put(new TopicConsumers(pattern, []));
         }
 
+        EndOrder(pattern);
         if (known is DirectoryTopic && !IsSpared(pattern))
         {
             _closed.Add(known.Id);

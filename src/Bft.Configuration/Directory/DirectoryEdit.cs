@@ -149,6 +149,11 @@ public sealed partial class DirectoryEdit
         Refuse(WhyNot(promise) ?? Cluster.WhyNoPromise(Organisation, promise));
         Refuse(entry.RetainBytes is null ? null : $"An append-only topic has no limit in bytes. Remove the retainBytes of '{topic}'.");
         _promises.Add(promise);
+        if (FindOrder(topic) is not null)
+        {
+            PromiseRecords(topic, entry.RetainAge);
+        }
+
         _replay.Add(later =>
         {
             // Another admin's longer age must not become a promise that nobody has asked for.
@@ -167,8 +172,9 @@ public sealed partial class DirectoryEdit
     {
         Refuse(WhyNot(new Removal(EntryKind.Topic, pattern)));
         // A wide prefix must not take the mailboxes, the groups and the encryption keys along.
-        bool isOfBuiltIn = BuiltInTopics.Includes(pattern);
-        _purges.Add(new PurgeRequest(pattern, topic => isOfBuiltIn || !BuiltInTopics.Includes(topic.Name)));
+        bool isOfBuiltIn = BuiltInTopics.Includes(pattern) || BuiltInTopics.OrderedBy(pattern) is not null;
+        _purges.Add(new PurgeRequest(
+            pattern, topic => isOfBuiltIn || (!BuiltInTopics.Includes(topic.Name) && BuiltInTopics.OrderedBy(topic.Name) is null)));
         NamedPurges.AddRange(pattern.EndsWith('*') ? [] : [new Topic(pattern)]);
         _replay.Add(later => later.PurgeTopic(pattern));
         if (Find(new(EntryKind.Topic, pattern)) is Removal removed)

@@ -1,5 +1,6 @@
 using Bft.Crypto;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 
 namespace Bft.Configuration;
 
@@ -113,6 +114,34 @@ internal sealed record TopicConsumers(string Name, IReadOnlyList<string> Consume
         Consumers is [] ? $"Keep the messages of {Name} for no consumer" : $"Keep the messages of {Name} for {List(Consumers)}";
 }
 
+/// <summary>O1: gives the topic of the entry with the same name an order.</summary>
+/// <param name="Name">The name of a <see cref="DirectoryTopic"/>.</param>
+/// <param name="Genesis">The order.</param>
+/// <param name="Wanted">The charter that the owner asks for. The orderers decide when it applies (O9).</param>
+/// <param name="Former">The other keys of earlier charters, which keep their rights until they have handed over.</param>
+internal sealed record TopicOrder(string Name, OrderGenesis Genesis, Charter Wanted, IReadOnlyList<PublicKey> Former) : DirectoryEntry(Name)
+{
+    public const int FormerMax = 2 * Charter.OrderersMax;
+
+    public IEnumerable<PublicKey> Keys => Wanted.Orderers.Concat(Former);
+
+    public Digest OrderId => Genesis.Id;
+
+    internal override EntryId Id => new(EntryKind.Order, Name);
+
+    public IReadOnlyList<PublicKey> Orderers => Wanted.Orderers;
+
+    public override string Describe() => Describe(_ => null);
+
+    public string Describe(Func<PublicKey, string?> nameOf)
+    {
+        string former = Former is [] ? "" : $"; former orderers {NamesOf(Former)}";
+        return $"Set the order {Genesis.Id.ToString()[..8]} of {Name}: orderers {NamesOf(Orderers)}{former}";
+
+        string NamesOf(IEnumerable<PublicKey> keys) => List([.. keys.Select(key => nameOf(key) ?? key.ToString()[..8])]);
+    }
+}
+
 /// <summary>D4: a key that a client has had. It never counts again, and its messages keep the name.</summary>
 internal sealed record RetiredKey(string Name, PublicKey Key, Signature Proof) : DirectoryEntry(Name)
 {
@@ -160,5 +189,6 @@ internal sealed record Removal(EntryKind Kind, string Name) : DirectoryEntry(Nam
 
     internal override EntryId Id => new(Kind, Name);
 
-    public override string Describe() => $"Remove the {Kind.ToString().ToLowerInvariant()} {Name}";
+    public override string Describe() =>
+        Kind == EntryKind.Order ? $"End the order of {Name}" : $"Remove the {Kind.ToString().ToLowerInvariant()} {Name}";
 }

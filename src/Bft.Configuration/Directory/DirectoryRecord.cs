@@ -13,6 +13,7 @@ internal enum EntryKind : byte
     Closing = 6,
     Promise = 7,
     Consumers = 8,
+    Order = 9,
 }
 
 /// <summary>Names an entry within its organisation. Of all records with one id, one counts.</summary>

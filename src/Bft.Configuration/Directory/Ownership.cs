@@ -1,4 +1,5 @@
 using Bft.Crypto;
+using Bft.Protocol.Model;
 
 namespace Bft.Configuration;
 
@@ -40,7 +41,8 @@ internal sealed class Ownership
 
     /// <summary>The topics of a mailbox or group belong to the organisation in their name, whatever the patterns say.</summary>
     public Organisation? OwnerOf(string topic) =>
-        topic == ClusterDirectory.Topic.Name || (topic == BuiltInTopics.Keys.Name && Organisations.Count > 1) ? null
+        BuiltInTopics.OrderedBy(topic) is { } ordered ? OwnerOf(ordered)
+        : topic == ClusterDirectory.Topic.Name || (topic == BuiltInTopics.Keys.Name && Organisations.Count > 1) ? null
         : (BuiltInTopics.Split(topic) is var (_, name) ? Named(DirectoryNames.OrganisationOf(name)) : null)
             ?? Organisations.FirstOrDefault(one => one.Covers(topic));
 
@@ -64,6 +66,13 @@ internal sealed class Ownership
     public bool Allows(PublicKey admin, IEnumerable<DirectoryRecord> records) =>
         ManagedBy(admin) is { } managed && records.All(record => WhyNot(managed, record.Entry) is null);
 
+    public static string? WhyNoOrder(string topic) =>
+        topic.EndsWith('*') || BuiltInTopics.Includes(topic) || topic.StartsWith("$bft/", StringComparison.Ordinal)
+            ? $"'{topic}' cannot be ordered. Name a single topic that is not built in."
+        : Topic.WhyIllegal(BuiltInTopics.Order + topic) is not null
+            ? $"The name of an ordered topic can have at most {Topic.LengthMax - BuiltInTopics.Order.Length} bytes."
+        : null;
+
     private static string NotOwned(Organisation organisation, DirectoryEntry entry) =>
         entry.Name == ClusterDirectory.Topic.Name
             ? $"The topic '{entry.Name}' holds the directory, and belongs to no organisation."
@@ -79,6 +88,9 @@ internal sealed class Ownership
             $"'{entry.Name}' cannot be the name of a group. {DirectoryNames.PartAdvice}",
         TopicPromise when entry.Name.EndsWith('*') || BuiltInTopics.Includes(entry.Name) =>
             $"'{entry.Name}' cannot be append-only. Name a single topic that is not built in.",
+        TopicOrder order => order.Genesis.Topic.Name == order.Name ? WhyNoOrder(order.Name) : "The order is that of another topic.",
+        DirectoryTopic when BuiltInTopics.OrderedBy(entry.Name) is not null =>
+            $"'{entry.Name}' takes its rights and retention from the topic that it orders.",
         TopicConsumers when BuiltInTopics.Includes(entry.Name) => $"'{entry.Name}' is built in, so it cannot name consumers.",
         DirectoryClient { Weight: < 1 or > ClientEntry.WeightMax } =>
             $"A client's weight must be from 1 to {ClientEntry.WeightMax}.",

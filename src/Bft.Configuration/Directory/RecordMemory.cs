@@ -19,6 +19,7 @@ internal static class RecordMemory
         DirectoryGroup group => Of(group.Members) + Of(group.Readers),
         TopicConsumers held => Of(held.Consumers),
         TopicPromise => RecordBytes,
+        TopicOrder order => (2 * RecordBytes) + (2 * Of(order.Genesis.Topic.Name)) + (2 * (order.Genesis.Length + (order.Keys.Count() * NameBytes))),
         _ => 0,
     };
 

@@ -66,7 +66,7 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
 
     /// <summary>Returns the lowest counter that no purge with this witness's consent covers.</summary>
     public ulong FirstSafeCounter(string topic) =>
-        _reach.Where(one => TopicPatterns.Covers(one.Key, topic)).Select(one => one.Value + 1).DefaultIfEmpty().Max();
+        _reach.Where(one => TopicPatterns.Covers(one.Key, OwnedNameOf(topic))).Select(one => one.Value + 1).DefaultIfEmpty().Max();
 
     /// <summary>Tells whether a topic may not be purged, which holds even if cluster.yaml overrules its retention. Any thread may call it.</summary>
     public bool IsPromised(string topic) =>
@@ -95,7 +95,8 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
         bool hasRisen = false;
         foreach (DirectoryRecord purge in records.Where(one => one.Entry is TopicPurge && !BuiltInTopics.Includes(one.Entry.Name)))
         {
-            hasRisen |= Raise(owner.Topics.FirstOrDefault(pattern => TopicPatterns.Covers(pattern, purge.Entry.Name), AllTopics), purge.Version);
+            string name = OwnedNameOf(purge.Entry.Name);
+            hasRisen |= Raise(owner.Topics.FirstOrDefault(pattern => TopicPatterns.Covers(pattern, name), AllTopics), purge.Version);
         }
 
 #if PLANTED
@@ -112,6 +113,9 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
 
         return signature;
     }
+
+    /// <summary>An order's records belong to the pattern of the topic that they order.</summary>
+    private static string OwnedNameOf(string topic) => BuiltInTopics.OrderedBy(topic) is { } ordered ? OwnedNameOf(ordered) : topic;
 
     private bool Allows(Organisation owner, DirectoryRecord wanted, ulong counterMax)
     {

@@ -113,7 +113,8 @@ internal sealed class DiskSpace
 
     private bool IsDirectory(Topic topic) => topic == ClusterDirectory.Topic && _cluster().Directory.IsUsed;
 
-    private bool MayUseReserve(Topic topic) => BuiltInTopics.IsOfConsumer(topic.Name) || IsDirectory(topic);
+    private bool MayUseReserve(Topic topic) =>
+        BuiltInTopics.IsOfConsumer(topic.Name) || BuiltInTopics.OrderedBy(topic.Name) is not null || IsDirectory(topic);
 
     private ReserveUser UserOf(StreamHeader stream) => new(_cluster().SenderOf(stream), IsDirectory(stream.Topic));
 

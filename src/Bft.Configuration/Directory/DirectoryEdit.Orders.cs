@@ -1,0 +1,111 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
+
+namespace Bft.Configuration;
+
+// O1, O9: the orderers of a topic.
+public sealed partial class DirectoryEdit
+{
+    private const string OrdererName = "orderer";
+
+    /// <summary>Signs an order's first charter.</summary>
+    internal ISigner? Signer { get; init; }
+
+    /// <summary>The time at which the edit began. It tells two orders of one topic apart.</summary>
+    internal long ClockMs { get; init; }
+
+    /// <summary>Gives a topic one order for all readers, or asks its orderers to hand over to others.</summary>
+    /// <remarks>The topic needs an entry of its own. Its orderers may read it.</remarks>
+    /// <param name="topic">The topic's name.</param>
+    /// <param name="orderers">
+    /// From 1 to 16 clients. Null keeps the present ones. A new order then gets the client <c>orderer</c> of each
+    /// organisation, or, if there is only one organisation, all clients whose names begin with that word.
+    /// </param>
+    public void SetOrderers(string topic, IEnumerable<string>? orderers = null)
+    {
+        Refuse(FindTopic(topic) is null ? $"The topic '{topic}' needs an entry of its own first." : Ownership.WhyNoOrder(topic));
+        Refuse(Cluster.Limits.MessageBytesMax >= OrderRecord.LengthMax ? null
+            : "An ordered topic needs a cluster whose messageBytesMax is at least 256 KiB.");
+        TopicOrder? before = FindOrder(topic);
+        PublicKey[] keys = orderers is null && before is not null ? [.. before.Wanted.Orderers] : KeysOf(orderers ?? DefaultOrderers());
+        if (before?.Wanted.Orderers.SequenceEqual(keys) == true)
+        {
+            return;
+        }
+
+        Charter charter = new(Math.Max(ClockMs, (before?.Wanted.Serial ?? 0) + 1), keys);
+        PublicKey[] former = [.. before?.Keys.Except(keys) ?? []];
+        Refuse(former.Length <= TopicOrder.FormerMax ? null : $"'{topic}' has too many former orderers. Run `bft order finish` first.");
+        OrderGenesis genesis = before?.Genesis ?? OrderGenesis.Sign(Cluster.Committee.Cluster, new Topic(topic), charter, Signer!);
+        SetOrder(before, new TopicOrder(topic, genesis, charter, former));
+        if (keys.Length < 4)
+        {
+            Note($"'{topic}' has fewer than four orderers, so its readers must trust each of them.");
+        }
+
+        if (before is null && Cluster.EnforcedPromiseOf(new Topic(topic)) is { } promise)
+        {
+            PromiseRecords(topic, promise.Age);
+        }
+    }
+
+    /// <summary>Takes away the rights of a topic's former orderers. Call it when the new ones have ordered something.</summary>
+    public void DropFormerOrderers(string topic)
+    {
+        TopicOrder before = FindOrder(topic) ?? throw new DirectoryException($"The topic '{topic}' is not ordered.");
+        SetOrder(before, before with { Former = [] });
+    }
+
+    /// <summary>Ends a topic's order for ever, and deletes its records. The messages stay.</summary>
+    public void EndOrder(string topic)
+    {
+        if (FindOrder(topic) is { } before)
+        {
+            Refuse(Cluster.EnforcedPromiseOf(new Topic(topic)) is null ? null : $"The topic '{topic}' is append-only, so its order cannot end.");
+            SetOrder(before, new Removal(EntryKind.Order, topic));
+        }
+    }
+
+    internal TopicOrder? FindOrder(string topic) => Find(new(EntryKind.Order, topic)) as TopicOrder;
+
+    private void SetOrder(TopicOrder? before, DirectoryEntry after)
+    {
+        DirectoryEntry? present = FindOrder(after.Name);
+        bool isUntouched = before is null ? present is null : DirectoryCodec.AreEqual(before, present);
+        if (!isUntouched && !DirectoryCodec.AreEqual(after, Find(after.Id)))
+        {
+            throw EntryMerge.ConflictIn(after);
+        }
+
+        Put(after);
+        _replay.Add(later => later.SetOrder(before, after));
+        if (after is Removal)
+        {
+            _purges.Add(new PurgeRequest(BuiltInTopics.Order + after.Name, _ => true));
+        }
+    }
+
+    /// <summary>A1: whoever could purge the order's records could hide the order.</summary>
+    private void PromiseRecords(string topic, TimeSpan? age)
+    {
+        _promises.Add(new TopicPromise(BuiltInTopics.Order + topic, new AppendOnlyPromise(AppendOnlyPromise.Unconfirmed, age)));
+        _replay.Add(later => later.PromiseRecords(topic, age));
+    }
+
+    /// <summary>An organisation must not get more of the votes by adding clients.</summary>
+    private IEnumerable<string> DefaultOrderers() => Cluster.Directory.Organisations.Count > 1
+        ? Cluster.Directory.Organisations.Select(one => $"{OrdererName}@{one.Name}")
+        : Cluster.AllClients.Select(client => client.Name).Where(name => name.StartsWith(OrdererName, StringComparison.Ordinal))
+            .DefaultIfEmpty(OrdererName);
+
+    private PublicKey[] KeysOf(IEnumerable<string> names)
+    {
+        PublicKey[] keys = [.. names.Select(ListName).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal).Select(KeyOf)];
+        Refuse(keys.Length is > 0 and <= Charter.OrderersMax ? null : $"A topic needs from 1 to {Charter.OrderersMax} orderers.");
+        return keys;
+
+        PublicKey KeyOf(string name) => FindClient(name)?.Key ?? Cluster.ClientWithName(name)?.Key ?? throw new DirectoryException(
+            $"There is no client '{name}' to order the topic. Its organisation adds it with `bft client add`, or --orderers names others.");
+    }
+}
