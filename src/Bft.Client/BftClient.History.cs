@@ -53,6 +53,11 @@ public sealed partial class BftClient
     public async Task<IReadOnlyList<StreamInfo>> GetStreamsAsync(Topic topic, Cursor? from = null, CancellationToken cancellationToken = default)
     {
         await RequireReadableAsync(topic, cancellationToken, from).ConfigureAwait(false);
+        if (Cluster.OrderOf(topic) is { } order && from?.Positions.TryGetValue(new StreamId(order), out Protocol.Receiving.CursorPosition at) == true)
+        {
+            from = await Orders.ToStreamsAsync(topic, at, cancellationToken).ConfigureAwait(false);
+        }
+
         return await History.GetStreamsAsync(from ?? new Cursor(topic), cancellationToken).ConfigureAwait(false);
     }
 
@@ -76,11 +81,21 @@ public sealed partial class BftClient
     public async Task<Cursor> GetQuorumHeadAsync(Topic topic, CancellationToken cancellationToken = default) =>
         (await History.FindQuorumEndAsync(topic, cancellationToken).ConfigureAwait(false)).Positions;
 
+    internal Task<TopicEnd> FindEndAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken) =>
+        History.FindEndAsync(topic, options, cancellationToken);
+
     /// <summary>Returns the positions that options name as the start, or null for the beginning.</summary>
     internal async Task<Cursor?> FindStartAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken)
     {
         ThrowIfIllegal(options.WhyIllegal(), nameof(options));
         await RequireReadableAsync(topic, cancellationToken, options.StartAt).ConfigureAwait(false);
+        if (options.Ordered)
+        {
+            Subscription ordered = await SubscribeAsync(topic, options with { CursorName = null }, cancellationToken).ConfigureAwait(false);
+            await ordered.DisposeAsync().ConfigureAwait(false);
+            return ordered.Start;
+        }
+
         return options.From == StartFrom.Latest
             ? await GetHeadAsync(topic, cancellationToken).ConfigureAwait(false)
             : (await History.ResolveAsync(topic, options with { UntilEnd = false }, saved: null, cancellationToken).ConfigureAwait(false)).StartAt;

@@ -84,6 +84,9 @@ public sealed partial class BftClient : IBftClient
     /// <summary>Reads the cluster's directory, and changes it if this client's key is an admin.</summary>
     public ClientDirectory Directory => new(this);
 
+    /// <summary>Shows the state of ordered topics, and gives publishers their positions.</summary>
+    public ClientOrders Orders => new(this);
+
     internal CommitteeTracker Committees => _committees;
 
     internal RemovedJournals RemovedJournals { get; }
@@ -157,12 +160,20 @@ public sealed partial class BftClient : IBftClient
         try
         {
             CursorStore? saved = cursor is { Store.IsNew: false } ? cursor.Store : null;
-            chosen = await History.ResolveAsync(topic, chosen, saved, either.Token).ConfigureAwait(false);
+            if (saved is not null && saved.IsOrdered != chosen.Ordered)
+            {
+                throw new OrderException(topic, $"the cursor '{chosen.CursorName}' was made for reading {(saved.IsOrdered ? "in" : "without the")} "
+                    + "order. Read in the same way, or choose another name.");
+            }
+
             // The application has not asked for the directory's calls, so it does not hear of them.
             Action<ClientNotice> notify = topic != ClusterDirectory.Topic ? Notify : notice =>
                 NotifyIf(notice is EvidenceSeen, notice);
-            opened = await SubscriptionFactory.SubscribeAsync(
-                _committees, topic, chosen, cursor, notify, Forget, either.Token).ConfigureAwait(false);
+            opened = chosen.Ordered
+                ? await OrderedLoop.SubscribeAsync(this, topic, chosen, cursor, Forget, either.Token).ConfigureAwait(false)
+                : await SubscriptionFactory.SubscribeAsync(
+                    _committees, topic, await History.ResolveAsync(topic, chosen, saved, either.Token).ConfigureAwait(false),
+                    cursor, notify, Forget, either.Token).ConfigureAwait(false);
         }
         catch (Exception failure)
         {

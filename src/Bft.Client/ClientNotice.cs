@@ -82,6 +82,9 @@ public sealed record SlotsSkipped(StreamId Stream, Sequence First, Sequence Floo
 {
     /// <summary>Whether a restore from backups has lost the batches, and not retention.</summary>
     public bool IsLost { get; init; }
+
+    /// <summary>Whether the numbers are positions in an ordered topic, and the stream is the order's id.</summary>
+    public bool IsOfOrder { get; init; }
 }
 
 /// <summary>The client found proof that a witness or publisher is faulty. Save it and tell the operators.</summary>

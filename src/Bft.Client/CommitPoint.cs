@@ -8,13 +8,18 @@ public readonly record struct CommitPoint
 {
     internal CommitPoint(StreamId stream, CursorPosition position) => (Stream, Position) = (stream, position);
 
-    /// <summary>The stream in which the cursor moves.</summary>
+    /// <summary>The stream in which the cursor moves. An ordered subscription has only one, whose id is that of the order.</summary>
     public StreamId Stream { get; }
 
     /// <summary>The place in that stream, for a <see cref="Cursor"/> that the application keeps by itself.</summary>
     public CursorPosition Position { get; }
 
-    /// <summary>Tells whether a cursor at this point has passed a message.</summary>
-    public bool IsAfter(MessagePosition message) => message.Stream == Stream
-        && (message.Sequence < Position.Next || (message.Sequence == Position.Next && message.Index < Position.MessagesTaken));
+    /// <summary>The message itself, if it was read in order.</summary>
+    internal MessagePosition? Ordered { get; init; }
+
+    /// <summary>Tells whether a cursor at this point has passed a message of the same stream.</summary>
+    public bool IsAfter(MessagePosition message) => Ordered is { } own
+        ? message.Stream == own.Stream && (message.Sequence, message.Index).CompareTo((own.Sequence, own.Index)) <= 0
+        : message.Stream == Stream
+            && (message.Sequence < Position.Next || (message.Sequence == Position.Next && message.Index < Position.MessagesTaken));
 }

@@ -2,6 +2,7 @@ using System.Buffers;
 using Bft.Protocol;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Receipts;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
@@ -94,6 +95,14 @@ public sealed class DeliveredBatch
     /// <remarks>Those that do not match the subscription's subjects have the error <see cref="DecodeError.NotSelected"/>.</remarks>
     public ReadOnlySpan<DecodedMessage> Messages => _messages.AsSpan(0, Count);
 
+    /// <summary>The position of the batch's first message in its topic's order, or null if it was not read in order.</summary>
+    public OrderPosition? OrderPosition => Placement is null ? null : new OrderPosition(Placement.Position);
+
+    internal Placement? Placement { get; init; }
+
+    /// <inheritdoc cref="DeliveryInOrder.CursorSlot"/>
+    internal Slot CursorSlot => Placement?.CursorSlot ?? _covered.Batch.Reference.Slot;
+
     internal ReceivedBatch Covered => _covered;
 
     /// <summary>What the batch follows, which for a stream's first batch may be a link.</summary>
@@ -108,12 +117,12 @@ public sealed class DeliveredBatch
     public Delivery this[int position] => new(this, position, Messages[position]);
 
     /// <summary>Makes a receipt for the messages at these positions, or for all if none is given.</summary>
-    /// <remarks>Call it before the loop moves on. The receipt stays valid afterwards.</remarks>
+    /// <remarks>Call it before the loop moves on. The receipt stays valid afterwards, and proves any <see cref="OrderPosition"/>.</remarks>
     /// <exception cref="ArgumentException">The batch has no message at one of the positions.</exception>
     public Receipt ToReceipt(params IReadOnlyCollection<int> positions)
     {
         // A receipt outlives the pooled body.
-        Receipt receipt = Receipt.Create(_covered.Batch, _covered.Range, _limits, positions);
+        Receipt receipt = Receipt.Create(_covered.Batch, _covered.Range, _limits, positions) with { Order = Placement?.ToProof() };
         return Receipt.TryParse(receipt.Encode(), out Receipt? copy, out _) ? copy : throw new InvalidOperationException("A receipt that was just made cannot be read back.");
     }
 
@@ -131,8 +140,8 @@ public sealed class DeliveredBatch
 
     /// <summary>Where a cursor is that took the messages up to and with this position.</summary>
     internal CursorPosition PositionAfter(int position) => NextSelected(position + 1) is var next && next >= Count
-        ? new CursorPosition(Sequence.Following, _covered.Batch.Digest)
-        : new CursorPosition(Sequence, MessagesTaken: next);
+        ? new CursorPosition(CursorSlot.Sequence.Following, _covered.Batch.Digest)
+        : new CursorPosition(CursorSlot.Sequence, MessagesTaken: next);
 
     /// <summary>The enumeration moved on.</summary>
     internal void GiveBack()

@@ -2,6 +2,7 @@ using System.Text;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 
 namespace Bft.Client;
 
@@ -31,8 +32,12 @@ public readonly record struct Delivery(DeliveredBatch Batch, int Position, Decod
     /// <summary>The stream, sequence and position together, which identify the message.</summary>
     public MessagePosition MessagePosition => new(Stream, Sequence, Position);
 
+    /// <summary>The message's position in its topic's order, or null if it was not read in order.</summary>
+    public OrderPosition? OrderPosition => Batch.OrderPosition is { } first ? first with { Index = Position } : null;
+
     /// <summary>What to keep in order to commit this message after the loop has moved on.</summary>
-    public CommitPoint CommitPoint => new(Stream, Batch.PositionAfter(Position));
+    public CommitPoint CommitPoint =>
+        new(Batch.CursorSlot.Stream, Batch.PositionAfter(Position)) { Ordered = Batch.Placement is null ? null : MessagePosition };
 
     /// <summary>The message. It is empty if there is an <see cref="Error"/>.</summary>
     public Message Message => Content.Message;

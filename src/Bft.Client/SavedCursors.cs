@@ -83,7 +83,13 @@ public sealed class SavedCursors
             () =>
             {
                 using CursorFile cursor = Open(topic, name, to.ToFilter());
-                cursor.Reset(start);
+                if (!cursor.Store.IsNew && cursor.Store.IsOrdered != to.Ordered)
+                {
+                    throw new OrderException(topic, $"the cursor '{name}' was made for reading {(to.Ordered ? "without the" : "in")} order. "
+                        + "Reset it in the same way, or delete it.");
+                }
+
+                cursor.Reset(start, to.Ordered);
             },
             cancellationToken).ConfigureAwait(false);
     }

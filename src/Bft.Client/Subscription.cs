@@ -14,7 +14,7 @@ public sealed class Subscription : ISubscription
 
     private readonly ClusterLimits _limits;
     private readonly UnmatchedBatches? _unmatched;
-    private readonly SubscriberLoop _loop;
+    private readonly IDeliverySource _loop;
     private readonly CursorFile? _cursor;
     private readonly CursorReader _reader;
     private readonly Action<Subscription> _onDisposed;
@@ -29,14 +29,14 @@ public sealed class Subscription : ISubscription
     private int _taken;
 
     internal Subscription(
-        Topic topic, ClusterLimits limits, SubscriberLoop loop, CursorFile? cursor, Cursor start, CancellationTokenSource ending, Task running, Action<Subscription> onDisposed)
+        Topic topic, ClusterLimits limits, IDeliverySource loop, CursorFile? cursor, Cursor start, CancellationTokenSource ending, Task running, Action<Subscription> onDisposed)
     {
         Topic = topic;
         Start = start;
         _limits = limits;
         _loop = loop;
         _cursor = cursor;
-        _unmatched = cursor is null || loop.Driver.Filter is null ? null : new UnmatchedBatches();
+        _unmatched = cursor is null || loop.Filter is null ? null : new UnmatchedBatches();
         _reader = new CursorReader(cursor?.Store, start);
         _ending = ending;
         _running = running;
@@ -48,7 +48,7 @@ public sealed class Subscription : ISubscription
     public Topic Topic { get; }
 
     /// <inheritdoc/>
-    public long WaitingBytes => _loop.Driver.Credit.Bytes;
+    public long WaitingBytes => _loop.WaitingBytes;
 
     /// <summary>Whether this subscription created its named cursor, because no position was saved under that name.</summary>
     public bool IsNewCursor => _cursor is { Store.IsNew: true };
@@ -75,8 +75,12 @@ public sealed class Subscription : ISubscription
     /// </summary>
     public IReadOnlyList<UnconfirmedTip> UnconfirmedTips { get; internal init; } = [];
 
-    internal TopicEnd? FoundEnd =>
-        _loop.Driver.FoundEnd is { } end ? end with { PurgedUpTo = _loop.Driver.Purges.Counter, IsAfterRestore = _loop.Driver.IsAfterRestore } : null;
+    /// <summary>For the readers of an order, which take the batches without a loop.</summary>
+    internal IDeliverySource Source => _loop;
+
+    internal TopicEnd? FoundEnd => _loop is SubscriberLoop { Driver: { FoundEnd: { } end } driver }
+        ? end with { PurgedUpTo = driver.Purges.Counter, IsAfterRestore = driver.IsAfterRestore }
+        : null;
 
     /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>
@@ -138,13 +142,13 @@ public sealed class Subscription : ISubscription
 
     /// <inheritdoc/>
     public Task CommitAsync(Delivery delivery, CancellationToken cancellationToken = default) =>
-        _cursor is null ? Task.CompletedTask : CommitAsync(delivery.Stream, delivery.Batch.PositionAfter(delivery.Position), cancellationToken);
+        _cursor is null ? Task.CompletedTask : CommitAsync(delivery.Batch.CursorSlot.Stream, delivery.Batch.PositionAfter(delivery.Position), cancellationToken);
 
     /// <inheritdoc/>
     public Task CommitAsync(DeliveredBatch batch, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(batch);
-        return _cursor is null ? Task.CompletedTask : CommitAsync(batch.Header.Id, batch.PositionAfter(batch.Count - 1), cancellationToken);
+        return _cursor is null ? Task.CompletedTask : CommitAsync(batch.CursorSlot.Stream, batch.PositionAfter(batch.Count - 1), cancellationToken);
     }
 
     /// <inheritdoc cref="ISubscription.CommitAsync(Delivery, CancellationToken)"/>
@@ -212,7 +216,7 @@ public sealed class Subscription : ISubscription
             delivered = new(_reader.Delivered);
             if (_loops == 0 && _current is { } batch && _taken < batch.Count)
             {
-                unfinished = (batch.Header.Id, new CursorPosition(batch.Sequence, MessagesTaken: _taken));
+                unfinished = (batch.CursorSlot.Stream, new CursorPosition(batch.CursorSlot.Sequence, MessagesTaken: _taken));
             }
         }
 
@@ -286,7 +290,7 @@ public sealed class Subscription : ISubscription
                     await named.WaitAsync(cancellationToken).ConfigureAwait(false);
                 }
 
-                (StreamId stream, Sequence sequence) = (next.Covered.Batch.Reference.Stream, next.Covered.Batch.Sequence);
+                (StreamId stream, Sequence sequence) = next.CursorSlot;
                 if (!_reader.IsLeased(stream, sequence) && !await TryLeaseAsync(stream, sequence, cancellationToken).ConfigureAwait(false))
                 {
                     return false;
@@ -300,7 +304,10 @@ public sealed class Subscription : ISubscription
                     }
 
                     _loop.Deliveries.TryRead(out _);
-                    _current = new DeliveredBatch(next.Covered, _reader.Take(stream, sequence), next.IsPossibleRepeat, _limits, _loop.Driver.Filter);
+                    _current = new DeliveredBatch(next.Covered, _reader.Take(stream, sequence), next.IsPossibleRepeat, _limits, _loop.Filter)
+                    {
+                        Placement = next.Placement,
+                    };
                     _taken = _current.FirstPosition;
                     if (_taken < _current.Count)
                     {
@@ -369,7 +376,7 @@ public sealed class Subscription : ISubscription
         if (_current is { } batch)
         {
             _current = null;
-            _loop.Driver.OnTaken(batch.Cost);
+            _loop.OnTaken(batch.Cost);
             batch.GiveBack();
         }
     }

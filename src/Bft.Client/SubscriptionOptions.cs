@@ -1,5 +1,6 @@
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Client;
@@ -108,6 +109,17 @@ public sealed record SubscriptionOptions
     /// <value>The default is false, which waits for f + 1 witnesses.</value>
     public bool RequireQuorum { get; init; }
 
+    /// <summary>Delivers the messages of all publishers in the topic's one order. The topic must be ordered.</summary>
+    /// <remarks>
+    /// A commit then covers all earlier messages. With <see cref="UntilEnd"/>, the loop waits until the present messages have
+    /// their positions. <see cref="StartAt"/>, <see cref="Tail"/>, <see cref="Since"/> and <see cref="Until"/> do not apply.
+    /// </remarks>
+    public bool Ordered { get; init; }
+
+    /// <summary>With <see cref="Ordered"/>, begins at this position.</summary>
+    /// <value>The default is null. A cursor that already exists takes precedence.</value>
+    public OrderPosition? StartAtPosition { get; init; }
+
     /// <summary>X6: the counter up to which the search for the end has found the topic purged, or 0.</summary>
     internal ulong KnownPurge { get; init; }
 
@@ -133,6 +145,10 @@ public sealed record SubscriptionOptions
         CursorName is { Length: 0 or > 255 } ? "CursorName must have 1 to 255 characters."
         : ((bool[])[StartAt is not null, Tail is not null, Since is not null, From == StartFrom.Latest]).Count(isSet => isSet) > 1
             ? "Set only one of StartAt, Tail, Since and StartFrom.Latest."
+        : Ordered && (StartAt ?? Until ?? KnownEnd ?? Tail ?? (object?)Since) is not null
+            ? "An ordered subscription takes StartAtPosition, and none of StartAt, Tail, Since, Until and KnownEnd."
+        : StartAtPosition is not null && (!Ordered || From == StartFrom.Latest) ? "StartAtPosition needs Ordered, and excludes StartFrom.Latest."
+        : StartAtPosition is { Batch: < 0 or > OrderPosition.BatchMax } or { Index: < 0 } ? "StartAtPosition is out of range."
         : Tail is < 0 or > TailMax ? "Tail must be from 0 to 1,000,000."
         : UntilEnd && Until is not null ? "Set only one of Until and UntilEnd."
         : QueueBytesMax < 1 ? "QueueBytesMax must be at least 1."

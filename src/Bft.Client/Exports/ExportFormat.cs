@@ -31,6 +31,9 @@ internal static class ExportFormat
     /// <summary>Ends a round of heads, and says whether the batches before it are complete by that round.</summary>
     public const byte Round = 9;
 
+    /// <summary>The cut that gives the following batches their positions in the topic's order, with its proof.</summary>
+    public const byte Order = 10;
+
     /// <summary>Each head costs the hashes of its whole list, so a small file must not have many.</summary>
     public const int RoundsMax = 8;
 

@@ -20,6 +20,7 @@ public sealed class ExportReader
     private readonly BatchVerifier _batches;
     private readonly ExportAudit _audit = new();
     private readonly HeadRecords _heads;
+    private readonly ExportedOrder _order = new();
     private readonly ISignatureScheme _scheme;
     private Committee _committee;
     private AckVerifier _acks;
@@ -65,6 +66,9 @@ public sealed class ExportReader
 
     /// <summary>What the export's heads prove. It is null until the end, and for a file that is invalid or has no heads.</summary>
     public ExportCompleteness? Completeness => _isOver && Problems.Count == 0 ? _heads.Completeness : null;
+
+    /// <summary>The order that the batches so far are in, or null if the export proves none.</summary>
+    public ExportedOrder? Order => _order.HasBegun ? _order : null;
 
     /// <summary>The epochs that began with a restore from backups, by the given committee and the export so far.</summary>
     public IReadOnlyList<Epoch> Restores => _committee.Restores;
@@ -123,7 +127,7 @@ public sealed class ExportReader
         ReadOnlySpan<byte> head = Read(ExportFormat.RecordHeadLength).Span;
         (byte kind, uint length) = (head[0], BinaryPrimitives.ReadUInt32LittleEndian(head[1..]));
         ReadOnlyMemory<byte> content = length <= FrameLimits.MessageBytesMax(_committee.Limits) ? Read((int)length) : throw Malformed();
-        if (kind >= ExportFormat.Entries || _heads.IsInRound)
+        if (kind is >= ExportFormat.Entries and <= ExportFormat.Round || _heads.IsInRound)
         {
             OnHeadRecord(kind, content.Span);
             return;
@@ -152,7 +156,19 @@ public sealed class ExportReader
             case ExportFormat.Chain:
                 OnChain(content.Span);
                 break;
+            case ExportFormat.Order when _order.HasBegun || _audit.LastSlot is null:
+                if (!_order.TryAddCut(content.Span, _committee.Cluster, Topic!.Value, _scheme))
+                {
+                    throw new InvalidDataException($"The proof of the order at byte {_recordAt} is invalid, or does not follow the one before it.");
+                }
+
+                break;
             case ExportFormat.End when length == 0 && _heads.MayEnd:
+                if (_order.MissingBatches > 0 && _heads.Completeness is null)
+                {
+                    _audit.Report(ExportProblemKind.Gap, null, _recordAt, $"The export lacks {_order.MissingBatches} batches within its order.");
+                }
+
                 _audit.OnEnd(_recordAt, _committee);
                 _heads.Completeness?.OnEnd(_committee);
                 _isOver = _input.ReadByte() < 0 ? true : throw new InvalidDataException($"The export ends at byte {Position}, but the file goes on.");
@@ -236,7 +252,15 @@ public sealed class ExportReader
         }
 
         _audit.OnVerified(statement.Statement, range.Certificate.Epoch, _recordAt);
-        _current = new DeliveredBatch(new ReceivedBatch(batch, range), 0, isRedelivery: false, _committee.Limits);
+        Placement? placement = _order.Place(slot);
+        if (_order.HasBegun && placement is null)
+        {
+            _audit.Report(
+                ExportProblemKind.Order, slot, _recordAt, $"The {ExportAudit.NameOf(slot)}, at byte {_recordAt}, is not where the order has it.");
+            return;
+        }
+
+        _current = new DeliveredBatch(new ReceivedBatch(batch, range), 0, isRedelivery: false, _committee.Limits) { Placement = placement };
     }
 
     private Slot SlotIn(ReadOnlySpan<byte> fields, out ulong number)

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Client;
@@ -43,6 +44,11 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
         }
 
         HeadRound? proof = heads is null ? null : await TryProveAsync(heads, options).ConfigureAwait(false);
+        if (proof is null && writer.LacksPositions)
+        {
+            throw new OrderException(topic, "some batches in the middle of its order are deleted, and only an export with heads can show that.");
+        }
+
         writer.Complete();
         return proof;
     }
@@ -57,7 +63,9 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
                 return null;
             }
 
-            await ReadAsync(options with { StartAt = _next.Copy() }).ConfigureAwait(false);
+            await ReadAsync(options.Ordered
+                ? options with { StartAtPosition = new OrderPosition(writer.NextPosition ?? 0) }
+                : options with { StartAt = _next.Copy() }).ConfigureAwait(false);
             if (IsProvenBy(heads) || await host.TryGetHeadsAsync().ConfigureAwait(false) is not { } round)
             {
                 continue;

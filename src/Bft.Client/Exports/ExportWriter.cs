@@ -18,6 +18,7 @@ public sealed class ExportWriter
     private HeadEntry[] _list = [];
     private ulong _batches;
     private Committee? _chain;
+    private Placement? _placement;
 
     /// <summary>Writes the file's header. The caller keeps the stream, and closes it.</summary>
     public ExportWriter(Stream output, ClusterId cluster, Topic topic)
@@ -37,7 +38,14 @@ public sealed class ExportWriter
     internal IEnumerable<StreamId> ShortTargets => _links.All.Where(link => !_links.MayBeLost(link, _chain))
         .Where(link => RangeOf(link.Target.Id) is { IsEmpty: false } range && range.End <= link.Sequence).Select(link => link.Target.Id);
 
+    /// <summary>The position after the last batch, in an export that has an order.</summary>
+    internal long? NextPosition => _placement?.Position + 1;
+
+    /// <summary>Whether such an export lacks positions between its batches, which a reader accepts only with heads.</summary>
+    internal bool LacksPositions { get; private set; }
+
     /// <summary>Writes a whole batch. Pass the batches of one subscription without subjects, in the order of delivery.</summary>
+    /// <remarks>The batches of an ordered subscription come with the proof of their positions.</remarks>
     /// <exception cref="ArgumentException">The batch belongs to another topic, or only some of its messages were received.</exception>
     public void Write(DeliveredBatch batch)
     {
@@ -45,6 +53,17 @@ public sealed class ExportWriter
         if (batch.Header.Topic != _topic || batch.Covered.Batch.Body.Length != batch.BodyLength)
         {
             throw new ArgumentException("An export takes whole batches of its own topic. Subscribe without subjects.", nameof(batch));
+        }
+
+        if (batch.Placement is { } placement)
+        {
+            if (placement.Cut.Cut.Height != _placement?.Cut.Cut.Height)
+            {
+                WriteRecord(ExportFormat.Order, placement.ToProof().Encode());
+            }
+
+            LacksPositions |= placement.Position > NextPosition;
+            _placement = placement;
         }
 
         Write(batch.Covered);

@@ -46,7 +46,8 @@ public sealed class TopicExport(BftClient client)
     /// <summary>Writes the export. If this fails, the output counts as truncated.</summary>
     /// <param name="topic">The topic.</param>
     /// <param name="output">The caller keeps it, and closes it.</param>
-    /// <param name="start">Where to start, such as <see cref="SubscriptionOptions.Since"/>. The default is the earliest message.</param>
+    /// <param name="start">Where to start, such as <see cref="SubscriptionOptions.Since"/>. The default is the earliest message.
+    /// With <see cref="SubscriptionOptions.Ordered"/>, the export proves the topic's order, and verifiers before 0.4.0 reject it.</param>
     /// <param name="cancellationToken">Ends the export.</param>
     /// <exception cref="SubscriptionException">The topic cannot be read to its end, or retention has made a gap meanwhile.</exception>
     public async Task WriteAsync(string topic, Stream output, SubscriptionOptions? start = null, CancellationToken cancellationToken = default)
@@ -56,7 +57,7 @@ public sealed class TopicExport(BftClient client)
         Topic name = new(topic);
         await _client.RequireReadableAsync(name, cancellationToken).ConfigureAwait(false);
         bool withHeads = IncludesHeads
-            && start is { From: StartFrom.Earliest, StartAt: null, Tail: null, Since: null, Until: null, CursorName: null };
+            && start is { From: StartFrom.Earliest, StartAt: null, StartAtPosition: null, Tail: null, Since: null, Until: null, CursorName: null };
         Host host = new(this, name, output, cancellationToken);
         ExportRun run = new(host, new ExportWriter(output, _client.Cluster.Committee.Cluster, name), name);
         SubscriptionOptions options = start with { UntilEnd = start.Until is null, OnSkipped = OnSkipped + start.OnSkipped };

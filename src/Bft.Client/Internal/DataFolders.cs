@@ -16,6 +16,9 @@ internal static class DataFolders
     public static string DirectoryOf(string folder, ClusterId cluster, int era = 0) =>
         Path.Combine(folder, $"directory-{NameOf(cluster)}{(era == 0 ? "" : $"-{era}")}.bft");
 
+    public static string OrdersOf(string folder, ClusterId cluster, PublicKey identity) =>
+        Path.Combine(folder, "orders", NameOf(cluster, identity));
+
     public static string ChainOf(string folder, ClusterId cluster) => Path.Combine(folder, $"committee-{NameOf(cluster)}.bft");
 
     public static string CursorOf(string folder, ClusterId cluster, PublicKey identity, Topic topic, string name, SubjectFilter? filter = null) =>
@@ -25,5 +28,5 @@ internal static class DataFolders
     private static string SuffixOf(SubjectFilter? filter) =>
         filter is null ? "" : $"-{NameOf([.. filter.SortedPatterns.Select(pattern => $"{pattern.Length}:{pattern}")])}";
 
-    private static string NameOf(params object[] parts) => Sha256.Hash(Encoding.UTF8.GetBytes(string.Join('\n', parts))).ToString()[..32];
+    public static string NameOf(params object[] parts) => Sha256.Hash(Encoding.UTF8.GetBytes(string.Join('\n', parts))).ToString()[..32];
 }

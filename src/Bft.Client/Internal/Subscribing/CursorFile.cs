@@ -69,18 +69,18 @@ internal sealed class CursorFile : IDisposable
     }
 
     /// <inheritdoc cref="CursorStore.Begin"/>
-    public async Task BeginAsync(Cursor start)
+    public async Task BeginAsync(Cursor start, bool isOrdered = false)
     {
-        if (await TryWriteAsync(() => Store.Begin(start), isLast: false, CancellationToken.None).ConfigureAwait(false))
+        if (await TryWriteAsync(() => Store.Begin(start, isOrdered), isLast: false, CancellationToken.None).ConfigureAwait(false))
         {
             MarkBegun();
         }
     }
 
     /// <summary>Moves a cursor that no subscription uses.</summary>
-    public void Reset(Cursor start)
+    public void Reset(Cursor start, bool isOrdered = false)
     {
-        Store.Reset(start);
+        Store.Reset(start, isOrdered);
         MarkBegun();
     }
 

@@ -28,6 +28,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     private const int SegmentsMax = 16;
 
     /// <summary>No stream has this id: its lease says that the cursor was begun, though there was no stream yet.</summary>
+    /// <remarks>The lease is 1 in a cursor for reading in order, and 0 otherwise.</remarks>
     private static StreamId Begun => default;
 
     /// <summary>No stream has this id either. Its lease is the counter up to which the topic is purged (X6).</summary>
@@ -58,6 +59,9 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     /// <summary>No earlier run used it.</summary>
     public bool IsNew { get; }
 
+    /// <summary>Whether its one position is that of an order.</summary>
+    public bool IsOrdered => !_found.GetValueOrDefault(Begun).IsFirst;
+
     /// <summary>The counter of the last purge that an earlier run has seen, or 0.</summary>
     public ulong PurgedUpTo => _found.GetValueOrDefault(Purged).Value;
 
@@ -87,19 +91,19 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     }
 
     /// <summary>Makes durable where a new cursor begins, all of it or nothing: what was left out at the start stays out, and nothing else.</summary>
-    public void Begin(Cursor start)
+    public void Begin(Cursor start, bool isOrdered = false)
     {
         foreach ((StreamId stream, CursorPosition position) in start.Positions)
         {
             Append(stream, position);
         }
 
-        Append(Begun, Sequence.Zero);
+        Append(Begun, new Sequence(isOrdered ? 1UL : 0));
         Flush();
     }
 
     /// <summary>Moves the cursor to any place with one commit. The leases stay, so what comes again is marked (R3).</summary>
-    public void Reset(Cursor start)
+    public void Reset(Cursor start, bool isOrdered = false)
     {
         foreach (StreamId stream in Cursor.Positions.Keys.Union(start.Positions.Keys).ToArray())
         {
@@ -113,7 +117,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
             Set(stream, to);
         }
 
-        Append(Begun, Sequence.Zero);
+        Append(Begun, new Sequence(isOrdered ? 1UL : 0));
         Flush();
     }
 

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Security.Cryptography;
 using System.Threading.Channels;
 using Bft.Crypto;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -16,10 +17,16 @@ internal delegate void ReceiverInput(ReceiverDriver driver);
 
 /// <summary>A batch on its way to the application, or a purge or a gap in its place among the batches.</summary>
 internal readonly record struct DeliveryInOrder(
-    ReceivedBatch Covered, bool IsPossibleRepeat, Purge? Purge = null, QueuedGap? Gap = null);
+    ReceivedBatch Covered, bool IsPossibleRepeat, Purge? Purge = null, QueuedGap? Gap = null)
+{
+    public Placement? Placement { get; init; }
+
+    /// <summary>The batch's place in a cursor.</summary>
+    public Slot CursorSlot => Placement?.CursorSlot ?? Covered.Batch.Reference.Slot;
+}
 
 /// <summary>Owns a subscription's driver: one task feeds it and does what it decides. Everything else talks to it through a bounded channel.</summary>
-internal sealed class SubscriberLoop : IReceiverOutputs
+internal sealed class SubscriberLoop : IReceiverOutputs, IDeliverySource
 {
     private const int InputsMax = 1024;
     private static readonly TimeSpan TellTime = TimeSpan.FromSeconds(2);
@@ -60,10 +67,12 @@ internal sealed class SubscriberLoop : IReceiverOutputs
 
     public ReceiverDriver Driver { get; private set; }
 
-    /// <summary>Whether the reader gets gaps and purges among the batches.</summary>
+    public SubjectFilter? Filter => Driver.Filter;
+
+    public long WaitingBytes => Driver.Credit.Bytes;
+
     public bool IsFollowed { get; }
 
-    /// <summary>Whether the loop has delivered all before the end that its options name.</summary>
     public bool HasReachedEnd => _until is { IsReached: true };
 
     /// <summary>Knows the newest committee. Without it, the loop stays with the first. Set before the loop runs.</summary>
@@ -147,6 +156,8 @@ internal sealed class SubscriberLoop : IReceiverOutputs
             await Task.WhenAll(_running).ConfigureAwait(false);
         }
     }
+
+    public void OnTaken(long bytes) => Driver.OnTaken(bytes);
 
     /// <summary>Waits while the loop has more to do than it may queue.</summary>
     public async ValueTask PostAsync(ReceiverInput input, CancellationToken cancellationToken)

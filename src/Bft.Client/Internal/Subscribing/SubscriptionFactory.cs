@@ -38,14 +38,7 @@ internal static class SubscriptionFactory
             {
                 End = options.Until,
                 Directory = topic == ClusterDirectory.Topic ? null : committees.Directory,
-                OnPurged = (purge, isNews) =>
-                {
-                    options.OnPurged?.Invoke(purge);
-                    if (isNews && options is { IsTailSearch: false, ExpectsGaps: false })
-                    {
-                        notify(purge);
-                    }
-                },
+                OnPurged = PurgeHandlerOf(options, notify),
                 UnconfirmedTips = options.UnconfirmedTips,
             };
         }
@@ -57,4 +50,13 @@ internal static class SubscriptionFactory
             throw;
         }
     }
+
+    public static Action<TopicPurged, bool> PurgeHandlerOf(SubscriptionOptions options, Action<ClientNotice> notify) => (purge, isNews) =>
+    {
+        options.OnPurged?.Invoke(purge);
+        if (isNews && options is { IsTailSearch: false, ExpectsGaps: false })
+        {
+            notify(purge);
+        }
+    };
 }

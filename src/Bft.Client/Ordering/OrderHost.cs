@@ -1,0 +1,143 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Client;
+
+/// <summary>Gives an order's readers and its orderer a client's subscriptions.</summary>
+internal sealed class OrderHost(BftClient client, OrderGenesis order, SubscriptionOptions options, CancellationToken cancellationToken)
+    : IOrderHost
+{
+    /// <summary>Records are small, and a search reads only the first of each stream.</summary>
+    private const long RecordsQueueBytes = 1024 * 1024;
+
+    public long NowMs => Environment.TickCount64;
+
+    public ulong ClosedUpTo { get; } = Math.Max(1, client.Cluster.Committee.EraStart) - 1;
+
+    public CharterChain Chain { get; } = new(order, RememberedSignatures.Instance);
+
+    /// <exception cref="OrderException">The topic is not ordered.</exception>
+    public static async Task<OrderGenesis> FindAsync(BftClient client, Topic topic, CancellationToken cancellationToken)
+    {
+        // A saved copy of the directory may name an earlier order.
+        ClusterFile cluster = client.HasDirectory() ? await client.Directory.RefreshAsync(cancellationToken).ConfigureAwait(false) : client.Cluster;
+        return cluster.Directory.OrderOf(topic.Name)?.Genesis switch
+        {
+            null => throw new OrderException(topic, "it is not ordered. Its owner changes that with `bft topic edit --ordered`."),
+            { } genesis when genesis.Cluster == cluster.Committee.Cluster && genesis.IsSigned(Ed25519.Instance) => genesis,
+            _ => throw new OrderException(topic, "its owner has published an order with an invalid signature."),
+        };
+    }
+
+    /// <exception cref="OrderException">The order has ended, or the cluster was restored.</exception>
+    public void RequireSameOrder()
+    {
+        if (client.Cluster.OrderOf(order.Topic) != order.Id)
+        {
+            throw new OrderException(order.Topic, "its owner has ended this order, or has begun another one.");
+        }
+
+        if (client.Cluster.Committee.EraStart > ClosedUpTo + 1)
+        {
+            throw new OrderException(order.Topic, "the cluster was restored from backups. Read the topic again from the last position.");
+        }
+    }
+
+    public Task<TopicEnd> GetHeadAsync(Topic topic) => client.FindEndAsync(topic, options, cancellationToken);
+
+    public async Task<IOrderFeed> OpenAsync(Cursor start, Cursor? end)
+    {
+        bool isOfRecords = start.Topic != order.Topic;
+        SubscriptionOptions own = new()
+        {
+            StartAt = start,
+            KnownEnd = end,
+            Subjects = isOfRecords ? null : options.Subjects,
+            QueueBytesMax = isOfRecords ? RecordsQueueBytes : options.QueueBytesMax,
+            SilenceMax = options.SilenceMax,
+            FirstServing = options.FirstServing,
+            RequireQuorum = options.RequireQuorum,
+            IsFollowed = true,
+            ExpectsGaps = true,
+            HasForeignStart = true,
+        };
+        return new Feed(this, await client.SubscribeAsync(start.Topic, own, cancellationToken).ConfigureAwait(false), isOfRecords);
+    }
+
+    private FeedItem ItemOf(DeliveryInOrder next, bool isOfRecords)
+    {
+        if (next.Purge is not null || next.Gap is not null)
+        {
+            return new FeedItem { Purge = next.Purge, Gap = next.Gap?.Take() };
+        }
+
+        Protocol.Verification.VerifiedBatch batch = next.Covered.Batch;
+        FeedItem item = new()
+        {
+            Stream = batch.Statement.Statement.Header,
+            Slot = batch.Reference.Slot,
+            Bytes = ReceiverDriver.CostOf(batch),
+            Batch = next.Covered,
+        };
+        if (!isOfRecords)
+        {
+            return item;
+        }
+
+        DecodedMessage[] messages = DecodedBody.Read(batch.Statement.Statement.Body, batch.Body, client.Cluster.Limits);
+        FeedItem copy = item with { Batch = null, Messages = [.. messages.Select(one => (ReadOnlyMemory<byte>)one.Message.Payload.ToArray())] };
+        item.Release();
+        return copy;
+    }
+
+    private CancellationTokenSource NewTimeout(long timeoutMs)
+    {
+        CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(TimeSpan.FromMilliseconds(timeoutMs));
+        return timeout;
+    }
+
+    private void ThrowIfEnded()
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        RequireSameOrder();
+    }
+
+    private sealed class Feed(OrderHost host, Subscription subscription, bool isOfRecords) : IOrderFeed
+    {
+        public async ValueTask<FeedItem?> NextAsync(long timeoutMs)
+        {
+            host.ThrowIfEnded();
+            DeliveryInOrder next;
+            while (!subscription.Source.Deliveries.TryRead(out next))
+            {
+                if (timeoutMs == 0 && !subscription.Source.Deliveries.Completion.IsCompleted)
+                {
+                    return null;
+                }
+
+                using CancellationTokenSource timeout = host.NewTimeout(Math.Max(1, timeoutMs));
+                try
+                {
+                    bool hasMore = await subscription.Source.Deliveries.WaitToReadAsync(timeout.Token).ConfigureAwait(false);
+                    ObjectDisposedException.ThrowIf(!hasMore, typeof(BftClient));
+                }
+                catch (OperationCanceledException)
+                {
+                    host.ThrowIfEnded();
+                    return null;
+                }
+            }
+
+            FeedItem item = host.ItemOf(next, isOfRecords);
+            subscription.Source.OnTaken(item.Bytes);
+            return item;
+        }
+
+        public ValueTask DisposeAsync() => subscription.DisposeAsync();
+    }
+}

@@ -1,0 +1,127 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Client;
+
+/// <summary>Makes an <see cref="OrderStatus"/> of the orderers' last records and the topic's end.</summary>
+internal sealed class OrderSurvey(BftClient client, Topic topic)
+{
+    /// <summary>An orderer with work that waits writes at least this often.</summary>
+    private static readonly TimeSpan Silence = TimeSpan.FromSeconds(30);
+
+    /// <summary>This is enough to replace a failed leader.</summary>
+    private const long PatienceMs = 2 * Orderer.TimeoutMs;
+
+    private readonly Dictionary<PublicKey, OrderRecord> _latest = []; // bound: the keys that have written
+    private readonly Dictionary<PublicKey, OrderVotes> _approvals = []; // bound: the same
+
+    /// <param name="client">The client that reads.</param>
+    /// <param name="topic">The ordered topic.</param>
+    /// <param name="hasWaited">Whether the caller knows that the order is stalled, and asks only why.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public static async Task<OrderStatus> TakeAsync(BftClient client, Topic topic, bool hasWaited, CancellationToken cancellationToken)
+    {
+        OrderGenesis order = await OrderHost.FindAsync(client, topic, cancellationToken).ConfigureAwait(false);
+        OrderHost host = new(client, order, SubscriptionOptions.Default, cancellationToken);
+        OrderSurvey survey = new(client, topic);
+        TopicOrder entry = client.Cluster.Directory.OrderOf(topic.Name)!;
+        CutReader reader = new(host, host.Chain) { OnRecord = (sender, record) => survey.Add(sender, record, entry.Wanted) };
+        await using (reader.ConfigureAwait(false))
+        {
+            long? slots = client.Cluster.MayRead(topic, client.Identity)
+                ? (await host.GetHeadAsync(topic).ConfigureAwait(false)).Positions.Positions.Values.Sum(at => (long)at.Next.Value)
+                : null;
+            await reader.OpenAsync(null).ConfigureAwait(false);
+            CutFinder cuts = reader.Cuts;
+            long height = cuts.Height;
+            ulong purgedUpTo = client.LastPurgeOf(topic)?.Counter ?? 0;
+            long ordered = cuts.Top?.Cut is { } top && top.PurgedUpTo >= purgedUpTo ? top.Frontier.Slots : 0;
+            long? waiting = slots < ordered ? 0 : slots - ordered;
+            bool hasWork = waiting > 0 || cuts.Top?.Cut.Replacement is not null || (hasWaited && waiting is null);
+            for (long untilMs = host.NowMs + PatienceMs; hasWork && !hasWaited && cuts.Height == height && host.NowMs < untilMs;)
+            {
+                await reader.NextAsync(100).ConfigureAwait(false);
+            }
+
+            Dictionary<PublicKey, DateTimeOffset?> times = await survey.FindTimesAsync(cancellationToken).ConfigureAwait(false);
+            return survey.StatusOf(cuts, entry, waiting, isStalled: hasWork && cuts.Height == height, times);
+        }
+    }
+
+    private static (int, long, long) RankOf(OrderRecord record) => (record.Replacements.Count, HeightOf(record), record.Call);
+
+    private static long HeightOf(OrderRecord? record) => (record?.Commit ?? record?.Final)?.Cut.Height ?? 0;
+
+    private void Add(PublicKey sender, OrderRecord record, Charter wanted)
+    {
+        if (!_latest.TryGetValue(sender, out OrderRecord? known) || RankOf(record).CompareTo(RankOf(known)) >= 0)
+        {
+            _latest[sender] = record;
+        }
+
+        if (record.Approvals is { } approvals && approvals.Vote.Subject == wanted.Digest)
+        {
+            _approvals[sender] = approvals;
+        }
+    }
+
+    private async Task<Dictionary<PublicKey, DateTimeOffset?>> FindTimesAsync(CancellationToken cancellationToken)
+    {
+        Cursor last = new(CutReader.TopicOf(topic));
+        foreach (StreamInfo stream in await client.GetStreamsAsync(last.Topic, null, cancellationToken).ConfigureAwait(false))
+        {
+            last.Set(stream.Stream, new CursorPosition(stream.End.IsFirst ? stream.End : stream.End.Preceding));
+        }
+
+        return (await client.GetStreamsAsync(last.Topic, last, cancellationToken).ConfigureAwait(false))
+            .GroupBy(stream => stream.Publisher).ToDictionary(streams => streams.Key, streams => streams.Max(stream => stream.Oldest));
+    }
+
+    private OrderStatus StatusOf(CutFinder cuts, TopicOrder entry, long? waiting, bool isStalled, Dictionary<PublicKey, DateTimeOffset?> times)
+    {
+        Charter charter = cuts.Chain.Charter;
+        OrderVote? approval = cuts.Chain.ApprovalOf(entry.Wanted);
+        HashSet<int> approvers = [.. _approvals.Values.Where(votes => votes.Vote == approval && cuts.Chain.AreSigned(votes))
+            .SelectMany(votes => votes.Signatures, (_, one) => one.Orderer)];
+        OrdererInfo[] orderers = [.. charter.Orderers.Select((key, index) => new OrdererInfo
+        {
+            Key = key,
+            LastRecord = times.GetValueOrDefault(key),
+            Height = HeightOf(_latest.GetValueOrDefault(key)),
+            HasApproved = approvers.Contains(index),
+        })];
+        long term = charter.Orderers.Select(key => _latest.GetValueOrDefault(key))
+            .Select(record => record?.Replacements.Count == cuts.Chain.Number ? record.Term : 0).OrderDescending().ElementAt(charter.OneCorrect - 1);
+        return new OrderStatus
+        {
+            Id = entry.OrderId,
+            Chain = cuts.Chain,
+            Orderers = orderers,
+            Quorum = charter.Quorum,
+            Leader = charter.LeaderOf(term),
+            Term = term,
+            Height = cuts.Height,
+            OrderedBatches = cuts.End,
+            WaitingBatches = waiting,
+            WhyStalled = isStalled ? Explain(orderers, charter.Quorum) : null,
+            NextOrderers = approval is not null || cuts.Top?.Cut.Replacement is not null ? entry.Orderers : [],
+            FormerOrderers = entry.Former,
+        };
+    }
+
+    /// <summary>An orderer that runs during a stall shows that it waits, so the others are down or cut off.</summary>
+    private string Explain(OrdererInfo[] orderers, int quorum)
+    {
+        OrdererInfo[] silent = [.. orderers.Where(one => !(DateTimeOffset.UtcNow - one.LastRecord < Silence)
+            || _latest.GetValueOrDefault(one.Key) is not { } record
+            || (record is { State: OrdererState.Normal, Commit: null } && record.Call <= (record.Opening?.Vote.Term ?? 0)))];
+        string names = string.Join(", ", silent.Select(one => client.Cluster.NameOf(one.Key) ?? one.Key.ToString()[..8]));
+        int active = orderers.Length - silent.Length;
+        return PlainText.Escape(active < quorum
+            ? $"Only {active} of its {orderers.Length} orderers are at work, and it needs {quorum}. Start `bft order run` for {names}."
+            : "Enough of its orderers are at work, but they have not agreed on a cut yet. Their logs say why.");
+    }
+}

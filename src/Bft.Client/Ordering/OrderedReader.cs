@@ -1,0 +1,337 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Client;
+
+/// <summary>A batch's position, with the cut that proves it.</summary>
+internal sealed record Placement(CharterChain Chain, VotedCut Cut, long Position)
+{
+    /// <summary>A cursor treats the order as one stream, whose slots are the positions.</summary>
+    public Slot CursorSlot => new(new StreamId(Chain.Genesis.Id), new Sequence((ulong)Position));
+
+    public OrderProof ToProof() => OrderProof.Of(Chain, Cut);
+}
+
+/// <summary>A batch with its placement, a gap of positions, or a purge. Without any, the reader has waited in vain.</summary>
+internal readonly record struct OrderedItem(FeedItem? Item, Placement? Placement = null);
+
+/// <summary>O7: reads a topic's batches in the order of its cuts.</summary>
+/// <remarks>
+/// Witnesses serve the streams in any order, so batches wait in a buffer. When that is full, the reader subscribes again, and
+/// only to the streams of the next few batches, its window. A window of one batch needs no buffer.
+/// </remarks>
+internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long bufferBytesMax) : IAsyncDisposable
+{
+    public const long IdleMs = 2500;
+
+    private const int WindowMax = 4096;
+
+    private readonly Topic _topic = cuts.Cuts.Chain.Genesis.Topic;
+    private readonly Queue<QueuedRun> _runs = new(); // bound: WindowMax and one cut
+    private readonly Dictionary<Slot, FeedItem> _buffer = []; // bound: bufferBytesMax
+    private readonly Dictionary<StreamId, SlotRun> _passed = []; // each stream's last run; bound: the topic's streams
+    private readonly Dictionary<StreamId, Sequence> _served = []; // what the feed brings next; bound: the same
+    private readonly Dictionary<StreamId, Sequence> _floors = []; // bound: the same
+    private Dictionary<StreamId, Sequence>? _windowEnds;
+    private IOrderFeed? _feed;
+    private TopicEnd _head = null!;
+    private Cut? _lastCut;
+    private long _bufferBytes;
+    private long _window = WindowMax;
+    private long _position;
+    private long _reported;
+    private ulong _purgedUpTo;
+    private bool _hasReachedHead;
+
+    /// <summary>The topic's end when the reader was opened.</summary>
+    public TopicEnd Head => _head;
+
+    /// <summary>The position of the next batch.</summary>
+    public long Position => _position;
+
+    /// <summary>Whether the reader ends when all batches below <see cref="Head"/> are ordered and read.</summary>
+    public bool EndsAtHead { get; init; }
+
+    /// <summary>Whether the topic seems to have batches that are not ordered.</summary>
+    public bool HasUnordered => !_hasReachedHead || _buffer.Count > 0;
+
+    public bool LacksCut => cuts.Cuts.End > cuts.Next;
+
+    public async Task OpenAsync(long? position)
+    {
+        await cuts.OpenAsync(position).ConfigureAwait(false);
+        _reported = _position = cuts.Next;
+        _head = await host.GetHeadAsync(_topic).ConfigureAwait(false);
+        await SubscribeAsync(hasWindow: false).ConfigureAwait(false);
+    }
+
+    /// <summary>Returns null at the end.</summary>
+    public async ValueTask<OrderedItem?> NextAsync()
+    {
+        while (true)
+        {
+            if (_runs.TryPeek(out QueuedRun? next))
+            {
+                if (await AdvanceAsync(next).ConfigureAwait(false) is { } found)
+                {
+                    return found;
+                }
+
+                continue;
+            }
+
+            await CheckHeadAsync().ConfigureAwait(false);
+            if (EndsAtHead && _hasReachedHead)
+            {
+                return TakeGap();
+            }
+
+            // The last gap is reported when nothing follows it, and a gap at the end may end the reading.
+            long before = cuts.Next;
+            if (!await TryQueueAsync(_reported < _position ? 0 : IdleMs).ConfigureAwait(false))
+            {
+                _position = cuts.Next;
+                return before < cuts.Next || _reported < _position ? TakeGap() : await IdleAsync().ConfigureAwait(false);
+            }
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await cuts.DisposeAsync().ConfigureAwait(false);
+        await CloseFeedAsync().ConfigureAwait(false);
+    }
+
+    private ValueTask CloseFeedAsync() => _feed?.DisposeAsync() ?? default;
+
+    private async ValueTask<bool> TryQueueAsync(long timeoutMs)
+    {
+        if (await cuts.NextAsync(timeoutMs).ConfigureAwait(false) is not { } cut)
+        {
+            return false;
+        }
+
+        long position = cut.Cut.First;
+        foreach (SlotRun run in cut.Cut.Runs)
+        {
+            _runs.Enqueue(new QueuedRun(cut, run, position));
+            position += run.Count;
+        }
+
+        return true;
+    }
+
+    private OrderedItem? TakeGap()
+    {
+        if (_reported == _position)
+        {
+            return null;
+        }
+
+        SlotsSkipped gap = new(new StreamId(cuts.Cuts.Chain.Genesis.Id), new Sequence((ulong)_reported), new Sequence((ulong)_position))
+        {
+            IsOfOrder = true,
+        };
+        _reported = _position;
+        return new OrderedItem(new FeedItem { Gap = gap });
+    }
+
+    /// <summary>Takes one step in the first run, and returns an item if that step has one.</summary>
+    private async ValueTask<OrderedItem?> AdvanceAsync(QueuedRun next)
+    {
+        if (_lastCut is not null && next.Cut.Cut != _lastCut && next.Cut.Cut.First > _lastCut.End)
+        {
+            _passed.Clear(); // Deleted cuts may have moved any stream.
+        }
+
+        _lastCut = next.Cut.Cut;
+        _position = Math.Max(_position, next.Position);
+        (StreamHeader stream, _, Sequence end) = next.Run;
+        Slot slot = new(stream.Id, next.SlotAt(_position));
+        bool isLost = SlotRun.IsPurged(stream, host.ClosedUpTo) && slot.Sequence >= _head.Positions.PositionOf(stream.Id).Next;
+        if (slot.Sequence >= end || isLost || SlotRun.IsPurged(stream, _purgedUpTo))
+        {
+            _position = Math.Max(_position, next.Position + next.Run.Count);
+            _passed[stream.Id] = _runs.Dequeue().Run;
+            return null;
+        }
+
+        if (_buffer.TryGetValue(slot, out FeedItem? item))
+        {
+            return TakeGap() ?? Deliver(item, next.Cut);
+        }
+
+        if (_floors.GetValueOrDefault(stream.Id) is var floor && floor > slot.Sequence)
+        {
+            _position += (long)(Math.Min(floor.Value, end.Value) - slot.Sequence.Value);
+            return null;
+        }
+
+        bool isPastWindow = _windowEnds is not null && _windowEnds.GetValueOrDefault(stream.Id) <= slot.Sequence;
+        if (_bufferBytes > bufferBytesMax)
+        {
+            _window = Math.Max(1, Math.Min(_window, _runs.Sum(run => run.Run.Count)) / 2);
+            await SubscribeAsync(hasWindow: true).ConfigureAwait(false);
+        }
+        else if (isPastWindow || _served.GetValueOrDefault(stream.Id) > slot.Sequence)
+        {
+            _window = isPastWindow ? Math.Min(WindowMax, _window + (_window / 4) + 1) : _window;
+            await SubscribeAsync(hasWindow: isPastWindow && cuts.Cuts.End - _position > _window).ConfigureAwait(false);
+        }
+
+        return await _feed!.NextAsync(IdleMs).ConfigureAwait(false) is { } served ? Take(served) : null;
+    }
+
+    private OrderedItem Deliver(FeedItem item, VotedCut cut)
+    {
+        _buffer.Remove(item.Slot);
+        _bufferBytes -= item.Bytes;
+        _reported = ++_position;
+        return new OrderedItem(item, new Placement(cuts.Cuts.Chain, cut, _position - 1));
+    }
+
+    /// <summary>Takes an item of the topic's feed, and returns it if it is news of a purge.</summary>
+    private OrderedItem? Take(FeedItem item)
+    {
+        if (item.Gap is { } gap)
+        {
+            _served[gap.Stream] = gap.Floor;
+            if (!gap.IsLost)
+            {
+                _floors[gap.Stream] = gap.Floor;
+            }
+        }
+        else if (item.Purge is { } purge && purge.Counter > _purgedUpTo)
+        {
+            _purgedUpTo = purge.Counter;
+            Drop(batch => SlotRun.IsPurged(batch.Stream!, purge.Counter));
+            _floors.Clear();
+            return new OrderedItem(item);
+        }
+        else if (item.Stream is { } stream)
+        {
+            _served[stream.Id] = item.Slot.Sequence.Following;
+            bool isWanted = item.Slot.Sequence >= _passed.GetValueOrDefault(stream.Id).End
+                && (_windowEnds is null || item.Slot.Sequence < _windowEnds.GetValueOrDefault(stream.Id));
+            if (isWanted && _buffer.TryAdd(item.Slot, item))
+            {
+                _bufferBytes += item.Bytes;
+            }
+            else
+            {
+                item.Release();
+            }
+        }
+
+        return null;
+    }
+
+    private void Drop(Func<FeedItem, bool> isDropped)
+    {
+        foreach (FeedItem item in _buffer.Values.Where(isDropped).ToArray())
+        {
+            _buffer.Remove(item.Slot);
+            _bufferBytes -= item.Bytes;
+            item.Release();
+        }
+    }
+
+    /// <summary>While no cut comes, the reader looks whether the topic goes on, and whether it is purged.</summary>
+    private async ValueTask<OrderedItem> IdleAsync()
+    {
+        if (_windowEnds is not null)
+        {
+            await SubscribeAsync(hasWindow: false).ConfigureAwait(false);
+        }
+
+        while (_bufferBytes <= bufferBytesMax / 2 && await _feed!.NextAsync(0).ConfigureAwait(false) is { } item)
+        {
+            if (Take(item) is { } purge)
+            {
+                return purge;
+            }
+        }
+
+        return default;
+    }
+
+    /// <summary>
+    /// The reader knows only the streams that it has met in a cut. For the others it uses the cut's sum of all ordered slots:
+    /// they have not moved since the reader began, so none of them is beyond the head.
+    /// </summary>
+    private async ValueTask CheckHeadAsync()
+    {
+        Cut? cut = cuts.Cuts.End <= _position ? cuts.Cuts.Top?.Cut : _lastCut;
+        if (_hasReachedHead)
+        {
+            return;
+        }
+
+        ulong purgedUpTo = Math.Max(_purgedUpTo, cut?.PurgedUpTo ?? 0);
+        if (purgedUpTo > _head.PurgedUpTo)
+        {
+            _head = await host.GetHeadAsync(_topic).ConfigureAwait(false) with { PurgedUpTo = purgedUpTo };
+        }
+
+        IReadOnlyDictionary<StreamId, CursorPosition> head = _head.Positions.Positions;
+        if (cut is null || head.Count == 0 || cut.PurgedUpTo < _head.PurgedUpTo)
+        {
+            _hasReachedHead = head.Count == 0;
+            return;
+        }
+
+        long unknown = head.Where(at => !_passed.ContainsKey(at.Key)).Sum(at => (long)at.Value.Next.Value);
+        long known = _passed.Values.Where(run => !SlotRun.IsPurged(run.Stream, cut.PurgedUpTo)).Sum(run => (long)run.End.Value);
+        _hasReachedHead = unknown <= cut.Frontier.Slots - known
+            && head.All(at => !_passed.TryGetValue(at.Key, out SlotRun run) || run.End >= at.Value.Next);
+#if PLANTED
+        _hasReachedHead |= Crypto.Planted.Is("order-reader-ends-short");
+#endif
+    }
+
+    private async Task SubscribeAsync(bool hasWindow)
+    {
+        await CloseFeedAsync().ConfigureAwait(false);
+        _feed = null;
+        Drop(_ => true);
+
+        // The more runs are known, the fewer streams need yet another subscription.
+        while (_runs.Count is > 0 and < WindowMax && LacksCut && await TryQueueAsync(50).ConfigureAwait(false))
+        {
+        }
+
+        Cursor start = new(_topic);
+        foreach (StreamId stream in _head.Positions.Positions.Keys.Union(_served.Keys))
+        {
+            Sequence known = _passed.TryGetValue(stream, out SlotRun run) ? run.End : _head.Positions.PositionOf(stream).Next;
+            start.Set(stream, hasWindow ? FeedItem.Never : new CursorPosition(known));
+        }
+
+        Dictionary<StreamId, Sequence> ends = [];
+        long windowEnd = hasWindow ? _position + _window : long.MaxValue;
+        foreach (QueuedRun queued in _runs.TakeWhile(queued => queued.Position < windowEnd))
+        {
+            if (!ends.ContainsKey(queued.Run.Stream.Id))
+            {
+                start.Set(queued.Run.Stream.Id, new CursorPosition(queued.SlotAt(_position)));
+            }
+
+            ends[queued.Run.Stream.Id] = queued.SlotAt(windowEnd);
+        }
+
+        _windowEnds = hasWindow ? ends : null;
+        foreach ((StreamId stream, CursorPosition at) in start.Positions)
+        {
+            _served[stream] = at.Next;
+        }
+
+        _feed = await host.OpenAsync(start, null).ConfigureAwait(false);
+    }
+
+    private sealed record QueuedRun(VotedCut Cut, SlotRun Run, long Position)
+    {
+        /// <summary>Returns the slot at a position, or the run's nearer end.</summary>
+        public Sequence SlotAt(long position) => new(Run.First.Value + (ulong)Math.Clamp(position - Position, 0, Run.Count));
+    }
+}

@@ -1,0 +1,60 @@
+using System.Security.Cryptography;
+using Bft.Protocol.Ordering;
+using Bft.Storage;
+
+namespace Bft.Client;
+
+/// <summary>O5: an orderer's saved records, in a journal. Every call blocks until it is durable.</summary>
+internal sealed class OrdererStore : IJournalReplay, IDisposable
+{
+    private const byte RecordKind = 1;
+
+    /// <summary>A start verifies the cuts since the last checkpoint, so those stay few.</summary>
+    private const long CheckpointBytesMin = 512 * 1024;
+
+    /// <summary>Each start begins a segment.</summary>
+    private const int SegmentsMax = 16;
+
+    private readonly OrderGenesis _order;
+    private readonly Journal _journal;
+    private long _checkpointAt = CheckpointBytesMin;
+
+    /// <exception cref="JournalDamageException">What was saved cannot be read.</exception>
+    public OrdererStore(IDisk disk, OrderGenesis order)
+    {
+        _order = order;
+        JournalId newId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes));
+        _journal = Journal.Open(disk, new JournalOptions { NewId = newId, SegmentBytes = 2 * CheckpointBytesMin }, this);
+    }
+
+    /// <summary>What earlier runs have saved. The caller may clear it.</summary>
+    public List<OrderRecord> Saved { get; } = [];
+
+    public bool NeedsCheckpoint => _journal.BytesSinceCheckpoint >= _checkpointAt || _journal.Segments.Count > SegmentsMax + (_checkpointAt / CheckpointBytesMin / 64);
+
+    public void OnRecord(ulong mark, byte kind, ReadOnlySpan<byte> head, JournalPosition body) =>
+        Saved.Add((kind == RecordKind ? OrderRecord.Parse(head, _order) : null)
+            ?? throw new JournalDamageException(body, $"commit {mark} has no record of this order; a newer version may have written it."));
+
+    /// <summary>Saves all records or none.</summary>
+    public void Save(IReadOnlyList<OrderRecord> records, bool isCheckpoint)
+    {
+        long before = _journal.BytesSinceCheckpoint;
+        long segment = isCheckpoint ? _journal.Roll() : 0;
+        foreach (OrderRecord record in records)
+        {
+            _journal.Append(RecordKind, record.Encode());
+        }
+
+        JournalCommit commit = _journal.Seal()!;
+        commit.Perform();
+        _journal.OnDurable(commit);
+        if (isCheckpoint)
+        {
+            _journal.DropSegmentsBefore(segment);
+            _checkpointAt = _journal.BytesSinceCheckpoint + Math.Max(CheckpointBytesMin, _journal.BytesSinceCheckpoint - before);
+        }
+    }
+
+    public void Dispose() => _journal.Dispose();
+}
