@@ -18,7 +18,8 @@ internal static class Failures
         ServiceDefaults.MetricsAddressException => Of(NodeFailure.Of(error)),
         NodeFailure node => ((ExitCode)node.ExitCode, node.Message),
         ClusterFileException or KeyFileException => (ExitCode.Usage, error.Message),
-        PublishRefusedException { Reason: RefusalReason.ProvenFaulty } or JournalLostException or ForkException => (ExitCode.Evidence, error.Message),
+        PublishRefusedException { Reason: RefusalReason.ProvenFaulty } or JournalLostException or ForkException
+            or OrderException { IsFork: true } => (ExitCode.Evidence, error.Message),
         PublisherJournalException { InnerException: { } cause } when DiskOf(cause) is { } disk =>
             (ExitCode.Machine, $"cannot write the publisher's journal {disk.Path}: {FileProblem.Explain(disk, disk.Path)}"),
         _ when DiskOf(error) is { } disk => (ExitCode.Machine, $"cannot use {disk.Path}: {FileProblem.Explain(disk, disk.Path)}"),

@@ -20,6 +20,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     private readonly FailureCauses _withoutRoom = new();
     private readonly Lock _connections = new(); // Several calls to one witness begin and end at the same moment.
     private volatile WitnessesNotAcknowledging? _notAcknowledging;
+    private volatile OrderStalled? _stalledOrder;
     private int _everReached;
     private bool _wasAnswered;
 
@@ -136,6 +137,17 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
             case TopicPurged purge when Log is null: // The gateway logs purges as events of its own.
                 Warn(purge.Describe());
                 break;
+            case OrdererNotice orderer:
+                Note(orderer.IsWarning ? LogLevel.Warning : LogLevel.Information, orderer.Description);
+                break;
+            case OrderStalled stalled:
+                _stalledOrder = stalled;
+                Note(LogLevel.Warning, $"Waiting for the order of '{stalled.Topic}', which is stalled. {stalled.Reason}");
+                break;
+            case SlotsSkipped { IsOfOrder: true } skipped:
+                Warn($"Skipped batches {skipped.First} to {skipped.Floor.Preceding} of the order: the witnesses no longer have them.");
+                OnSkipped(skipped);
+                break;
             case SlotsSkipped skipped:
                 Warn(
                     $"Skipped batches {skipped.First} to {skipped.Floor.Preceding} of stream {skipped.Stream}: "
@@ -160,7 +172,11 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     public void OnNoRoom() => Volatile.Write(ref _everReached, 1);
 
     /// <summary>Something was certified or delivered, so an earlier diagnosis no longer holds.</summary>
-    public void OnProgress() => _notAcknowledging = null;
+    public void OnProgress()
+    {
+        _notAcknowledging = null;
+        _stalledOrder = null;
+    }
 
     /// <summary>Why waiting was in vain.</summary>
     public CommandException WhyNothing(TimeSpan limit, string what)
@@ -178,6 +194,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 $"only {answering} of {Cluster.Witnesses.Count} witnesses answered, and a quorum is {Quorum}. {Missing()} "
                 + "Start the missing witnesses; `bft status` lists them."),
             _ when _notAcknowledging is { } stalled => new CommandException(ExitCode.UnderQuorum, $"{what}. {stalled.Reason}"),
+            _ when _stalledOrder is { } order => new CommandException(ExitCode.UnderQuorum, $"the order is stalled. {order.Reason}"),
             _ when _holdingBack.Count >= Cluster.Committee.Size.OneCorrect => new CommandException(
                 ExitCode.Timeout,
                 $"{what} for {time}: this publisher started with a clock more than a day ahead of the witnesses' clocks. "

@@ -42,6 +42,7 @@ internal static class BftCommand
             CheckCommand.Create(),
             PublishCommand.Create(),
             SubscribeCommand.Create(),
+            Orders.OrderCommand.Create(),
             TopicsCommand.Create(),
             CursorsCommand.Create(),
             JournalCommand.Create(),

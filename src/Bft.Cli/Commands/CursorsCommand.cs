@@ -30,7 +30,7 @@ internal static class CursorsCommand
             new Subcommand("list", "List the cursors. This is the default.", ListAsync) { Takes = Client },
             new Subcommand("reset", "Move a cursor back or ahead. By default it moves to the oldest retained message.", ResetAsync)
             {
-                Takes = [TopicName, Name, Subject, .. StartOptions.All, .. Client],
+                Takes = [TopicName, Name, Subject, StartOptions.Ordered, .. StartOptions.All, .. Client],
             },
             new Subcommand("delete", "Delete a cursor. The topic's messages are not touched.", DeleteAsync)
             {

@@ -28,10 +28,19 @@ internal static class ExportCommand
         Description = "Leave out the witnesses' signed heads, which prove that the file is complete. Verifiers before 0.4.0 need that.",
     };
 
+    private static readonly Option<bool> NoOrder = new("--no-order")
+    {
+        Description = "Leave out the proof of an ordered topic's order. A whole export has it by default, unless the order is stalled.",
+    };
+
     public static Command Create() => new Subcommand(
         "export", "Save a topic's messages with their proofs, for an audit with `bft verify`.", RunAsync)
     {
-        Takes = [TopicName, Out, Options.Cluster, Options.Identity, Timeout, NoHeads, .. StartOptions.All, .. HostOptions.OfClient],
+        Takes =
+        [
+            TopicName, Out, Options.Cluster, Options.Identity, Timeout, NoHeads, StartOptions.Ordered, NoOrder, .. StartOptions.All,
+            .. HostOptions.OfClient,
+        ],
         Examples = """
             Examples:
               bft export orders --out orders.bft
@@ -50,6 +59,7 @@ internal static class ExportCommand
         bool isPiped = path is "-";
         SubscriptionOptions options = StartOptions.Of(session) with { UntilEnd = true };
         string? problem = session.Get(StartOptions.From) is StartOptions.AtCursor or StartOptions.Latest ? "--from must be earliest or a position."
+            : options.Ordered && session.Get(NoOrder) ? "use only one of --ordered and --no-order."
             : isPiped && session.IsJson ? "--out - and --json both need standard output."
             : isPiped && !Console.IsOutputRedirected ? "an export is binary, so it is not written to a terminal. Use a pipe or a file."
             : null;
@@ -57,6 +67,11 @@ internal static class ExportCommand
         await using Connection connection = Connection.OpenToRead(session);
         Topic topic = connection.ReadableTopic(session.Get(TopicName));
         options = await StartOptions.WithPositionsAsync(session, connection, topic, options);
+        if (!options.Ordered && !session.Get(NoOrder) && !session.Get(NoHeads) && StartOptions.GivenIn(session) is null)
+        {
+            options = options with { Ordered = await HasWorkingOrderAsync(session, connection, topic) };
+        }
+
         TopicExport run = new(connection.Client) { IncludesHeads = !session.Get(NoHeads) };
         try
         {
@@ -92,9 +107,27 @@ internal static class ExportCommand
             fields.WriteNumber("messages", run.Messages);
             fields.WriteNumber("batches", run.Batches);
             fields.WriteNumber("bytes", run.Bytes);
+            fields.WriteBoolean("ordered", options.Ordered);
             fields.WriteBoolean("complete", run.Unconfirmed.Count == 0);
             fields.WriteBoolean("completenessProven", run.CompleteAsOf is not null && connection.Client.Cluster.Committee.Restores is []);
         });
+    }
+
+    /// <summary>An export that has not asked for the order does not wait for a stalled one.</summary>
+    private static async Task<bool> HasWorkingOrderAsync(Session session, Connection connection, Topic topic)
+    {
+        if (!connection.MayHold(cluster => cluster.OrderOf(topic) is not null) || connection.Cluster.OrderOf(topic) is null)
+        {
+            return false;
+        }
+
+        OrderStatus status = await connection.Client.Orders.GetStatusAsync(topic.Name, session.Interrupted);
+        if (status.WhyStalled is { } reason)
+        {
+            Session.Warn($"warning: the export does not prove the topic's order, because that is stalled. {reason}");
+        }
+
+        return status.WhyStalled is null;
     }
 
     private static async Task WriteAsync(Session session, Connection connection, TopicExport run, Topic topic, SubscriptionOptions options, Stream output)

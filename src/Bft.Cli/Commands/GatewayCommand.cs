@@ -209,7 +209,7 @@ internal static class GatewayCommand
             && (policy.Readers.Contains(key) || policy.Publishers.Contains(key))) ? new Topic(pattern) : Usable(connection, pattern);
     }
 
-    private static IPEndPoint? AddressOf(Session session, Option<string?> option) => session.Get(option) is not { } text ? null
+    internal static IPEndPoint? AddressOf(Session session, Option<string?> option) => session.Get(option) is not { } text ? null
         : IPEndPoint.TryParse(text.Replace("localhost:", "127.0.0.1:", StringComparison.Ordinal), out IPEndPoint? address)
             && (address.Port != 0 || text.EndsWith(":0", StringComparison.Ordinal)) ? address
         : throw new CommandException(ExitCode.Usage, $"{option.Name}: '{text}' is not a valid address. Write IP:PORT, such as 127.0.0.1:1883.");

@@ -9,6 +9,7 @@ using Bft.Cli.Publishing;
 using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 
 namespace Bft.Cli.Commands;
 
@@ -27,7 +28,7 @@ internal static class PublishCommand
         [
             PublishOptions.Topic, PublishOptions.Text, Options.Cluster, Options.Identity, PublishOptions.Lines,
             PublishOptions.Encoding, PublishOptions.Message, PublishOptions.OneFile, PublishOptions.Receipt, Timestamps.Option,
-            PublishOptions.Compress, PublishOptions.NoJournal, PublishOptions.Timeout, MessageOptions.Id,
+            PublishOptions.Ordered, PublishOptions.Compress, PublishOptions.NoJournal, PublishOptions.Timeout, MessageOptions.Id,
             .. MessageOptions.All, .. PatternOptions.All, .. HostOptions.OfClient,
         ],
         Examples = """
@@ -53,6 +54,9 @@ internal static class PublishCommand
         PublishSource source = new(session);
         source.Check();
         Timestamps.Check(session, PublishOptions.Receipt);
+        CommandException.ThrowIf(
+            session.Get(PublishOptions.Ordered) && session.Get(PatternOptions.Chunked),
+            "--ordered cannot wait for a --chunked message. Publish it without --ordered; it gets its position all the same.");
         if (Wildcards.NoteFor(session.Get(PublishOptions.Topic)) is { } wildcard)
         {
             session.Note(wildcard);
@@ -89,6 +93,8 @@ internal static class PublishCommand
 
     private static async Task PublishAsync(Session session, Connection connection, Topic topic, PublishSource source, ReplacedFile? receipts)
     {
+        await using OrderWatch? order =
+            session.Get(PublishOptions.Ordered) ? await connection.Client.Orders.WatchAsync(topic.Name, session.Interrupted) : null;
         Publisher publisher = await connection.Client.OpenPublisherAsync(
             topic,
             new PublisherOptions
@@ -103,17 +109,18 @@ internal static class PublishCommand
         await route.OpenAsync(session, connection);
         Timestamps timestamps = new(session, connection.Client);
         Patience? patience = null;
-        await using PublishRun run = new(publisher, route, receipts, batch =>
+        await using PublishRun run = new(publisher, route, receipts, (batch, position) =>
         {
             Volatile.Read(ref patience)?.OnProgress();
-            Show(session, batch);
+            Show(session, batch, position);
         })
         {
+            Order = order,
             Stamp = timestamps.AddAsync,
             IsWithoutJournal = session.Get(PublishOptions.NoJournal),
         };
         await using Patience waiting = new(connection.Watch, session.Get(PublishOptions.Timeout), WithoutProgress, () => run.IsWaiting,
-            "no waiting message was certified", session.Interrupted);
+            $"no waiting message was {(order is null ? "certified" : "ordered")}", session.Interrupted);
         Volatile.Write(ref patience, waiting);
         await using (new ProgressLine(session, () => Progress(run), isHidden: source.IsTyped))
         {
@@ -188,6 +195,14 @@ internal static class PublishCommand
             return sent == 0 ? "Nothing was published." : $"Everything sent so far ({Counted.Messages(certified)}) was certified.";
         }
 
+        if (run.WithoutPosition > 0)
+        {
+            long all = certified + run.WithoutPosition;
+            return $"Sent {Counted.Messages(sent)}; {(all == sent ? "all" : $"at least the first {all:N0}")} got certified, "
+                + $"but {(certified == 0 ? "none has" : $"only the first {certified:N0} have")} a position yet. "
+                + "The orderers give certified messages theirs later, so do not publish those again.";
+        }
+
         if (run.WithoutReceipt > 0)
         {
             long all = certified + run.WithoutReceipt;
@@ -215,7 +230,7 @@ internal static class PublishCommand
     private static string Progress(PublishRun run) => string.Create(
         CultureInfo.InvariantCulture, $"{run.Certified:N0} certified, {run.Sent - run.Certified:N0} in flight, {run.Certified / Math.Max(run.Elapsed.TotalSeconds, 0.001):N0}/s");
 
-    private static void Show(Session session, CertifiedBatch batch)
+    private static void Show(Session session, CertifiedBatch batch, OrderPosition? position)
     {
         try
         {
@@ -225,6 +240,10 @@ internal static class PublishCommand
                 fields.WriteNumber("sequence", batch.Sequence.Value);
                 fields.WriteNumber("messages", batch.MessageCount);
                 fields.WriteNumber("witnesses", batch.Certificate.WitnessCount);
+                if (position is not null)
+                {
+                    fields.WriteString("orderPosition", position.ToString());
+                }
             });
         }
         catch (ClosedOutputException)
@@ -261,6 +280,11 @@ internal static class PublishCommand
             : string.Create(
                 CultureInfo.InvariantCulture,
                 $"✓ {Counted.Messages(run.Certified)} certified in {seconds:0.###} s, by at least {run.WitnessesMin} of {connection.Cluster.Witnesses.Count} witnesses."));
+        if (run.LastPosition is { } last)
+        {
+            session.Say($"  {(run.Certified == 1 ? "It" : "The last one")} has the position {last} in the topic's order.");
+        }
+
         if (receiptPath is not null && run.Certified > 0)
         {
             string cluster = session.Get(Options.Cluster) is { } named ? $" --cluster {Screen.Quoted(named)}" : "";

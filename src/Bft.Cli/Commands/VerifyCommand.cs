@@ -48,7 +48,7 @@ internal static class VerifyCommand
     public static Command Create() => new Subcommand(
         "verify", "Verify a receipt, an export or evidence offline, using only cluster.yaml.", RunAsync)
     {
-        Takes = [Proof, Options.Cluster, DirectoryExport, Payload, Show, Raw, RequireHeads],
+        Takes = [Proof, Options.Cluster, DirectoryExport, Payload, Show, Raw, RequireHeads, OrderReport.Expected],
         Examples = """
             Examples:
               bft verify news.receipt --cluster cluster/cluster.yaml
@@ -70,6 +70,7 @@ internal static class VerifyCommand
     private static async Task CheckAsync(Session session)
     {
         CommandException.ThrowIf(session.Get(Raw) && !session.Get(Show), "--raw needs --show.");
+        OrderReport.CheckOption(session);
         Ed25519.EnsureStrict();
         ClusterFile cluster = ClusterFolder.Of(session).Load();
         cluster = session.Get(DirectoryExport) is { } export ? WithDirectory(cluster, export) : cluster;
@@ -167,6 +168,7 @@ internal static class VerifyCommand
     {
         CommandException.ThrowIf(
             session.Get(Payload) is not null, "this file is evidence, which has no payload. Remove --payload.");
+        CommandException.ThrowIf(session.Has(OrderReport.Expected), "the file is evidence, which has no positions.", ExitCode.Invalid);
         EvidenceVerifier verifier = new(cluster.Committee, Ed25519.Instance);
         if (!verifier.TryVerify(evidence, out VerifiedEvidence? verified, out RejectReason reason))
         {
@@ -182,7 +184,7 @@ internal static class VerifyCommand
     private static void Verify(Session session, ClusterFile cluster, Stream file, MessageWriter? shown)
     {
         ReceiptReader receipts = new(file, cluster.Committee);
-        ReceiptSummary summary = new(receipts);
+        ReceiptSummary summary = new(receipts, new OrderReport(session, cluster));
         using PayloadComparison? comparison = session.Get(Payload) is { } payload ? new PayloadComparison(payload) : null;
         while (receipts.ReadNext() is { } verified)
         {

@@ -111,7 +111,9 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
                 Show)));
             await WaitAsync(Task.WhenAll(_witnesses.Select(witness => witness.Ready)));
             await WaitAsync(SetUpQueuesAsync(cluster));
-            await RunClientsAsync(cluster);
+            DevOrderers orderers = new(folder, notice => Show($"orderer {(notice.IsWarning ? "warning[400]: " : "")}{notice.Description}"));
+            await WaitAsync(orderers.AddClientAsync(cluster, stopping));
+            await RunClientsAsync(cluster, orderers);
         }
         finally
         {
@@ -140,13 +142,14 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
     }
 
     /// <summary>The gateway stops before the witnesses, because it publishes its clients' wills.</summary>
-    private async Task RunClientsAsync(ClusterFile cluster)
+    private async Task RunClientsAsync(ClusterFile cluster, DevOrderers orderers)
     {
         await using BftClient forDashboard = Connect(cluster, DevFolder.Client, StatusHistory.AnswerTime);
         await using BftClient forGateway = Connect(cluster, DevFolder.Gateway, TimeSpan.FromSeconds(5));
         await using DashboardServer dashboard = await DashboardServer.StartAsync(forDashboard, session.Get(Dashboard));
         GatewayOptions options = OptionsOf(forGateway);
         DevService gateway = new("ready on", (log, stop) => GatewayHost.RunAsync(forGateway, options with { Log = log }, stop), Show);
+        DevService ordering = new("", (_, stop) => orderers.RunAsync(forGateway, isFollowing: options.Amqp is not null, stop), Show);
         try
         {
             await WaitAsync(gateway.Ready, gateway.Ended);
@@ -157,7 +160,7 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
         finally
         {
             _isRunning = false;
-            await gateway.StopAsync();
+            await Task.WhenAll(gateway.StopAsync(), ordering.StopAsync());
         }
     }
 

@@ -35,11 +35,17 @@ internal static class DirectoryRun
     /// Makes a command of a change. With <paramref name="word"/>, it asks for that word before it deletes messages.
     /// </summary>
     public static Func<Session, Task> Changing(
-        Action<Session, DirectoryEdit> change, Func<Session, DirectoryEdit, string>? word = null) =>
+        Action<Session, DirectoryEdit> change, Func<Session, DirectoryEdit, string>? word = null, Predicate<Session>? needsAllKeys = null) =>
         async session =>
         {
             await using Connection connection = Open(session);
             ClientDirectory directory = connection.Client.Directory;
+            if (needsAllKeys?.Invoke(session) == true)
+            {
+                // D6: an edit may pass over the changes of other organisations.
+                await ReadAsync(session, connection, directory.RefreshAsync);
+            }
+
             DirectoryEdit edit = await ReadAsync(session, connection, directory.EditAsync);
             change(session, edit);
             IReadOnlyList<TopicInfo> doomed = await ReadAsync(session, connection, stop => directory.PreviewAsync(edit, stop));
@@ -164,7 +170,7 @@ internal static class DirectoryRun
         });
         session.Say(TerminalText.Lines(
         [
-            .. Some(result.Changes, entry => entry.Describe(), all: isDry),
+            .. Some(result.Changes, entry => entry is TopicOrder order ? order.Describe(cluster.NameOf) : entry.Describe(), all: isDry),
             .. Some(revoked, right => right.Describe(), all: isDry),
             .. Some(result.Purged, topic => $"Purge {Describe(topic)}", all: isDry),
             result is { Changes: [], Purged: [] } ? "There is nothing to change or delete."

@@ -36,6 +36,10 @@ internal static class EntryFields
             case TopicConsumers held:
                 fields.WriteStrings("untilDone", held.Consumers);
                 break;
+            case TopicOrder order:
+                fields.WriteString("order", order.OrderId.ToString());
+                fields.WriteStrings("orderers", order.Orderers.Select(key => key.ToString()));
+                break;
             case TopicPromise promise:
                 fields.WriteNumberOrNull("appendOnlySeconds", (long?)promise.Promise.Age?.TotalSeconds);
                 break;

@@ -40,13 +40,26 @@ internal static class TopicCommand
             + "Without another retention, it is deleted then.",
     };
 
-    private static Option[] Retention => [Bytes.Option, Age.Option, History.Option, UntilDone, AppendOnly];
+    private static readonly Option<bool> Ordered = new("--ordered")
+    {
+        Description = "Give the topic one order for all readers. Each organisation's client `orderer` takes part; see `bft order`.",
+    };
+
+    private static readonly Option<string[]> Orderers = new("--orderers")
+    {
+        HelpName = "NAMES",
+        Description = "The clients that order the topic, separated by commas. A change needs the approval of the present ones. "
+            + "none ends the order for ever.",
+    };
+
+    private static Option[] Retention => [Bytes.Option, Age.Option, History.Option, UntilDone, AppendOnly, Ordered, Orderers];
 
     public static Command Create()
     {
         Command command = new("topic", "Set the rights and retention of your organisation's topics, or delete them.")
         {
-            new Subcommand("add", "Add an entry for a topic, or for all topics with a prefix.", DirectoryRun.Changing(Add))
+            new Subcommand("add", "Add an entry for a topic, or for all topics with a prefix.",
+                DirectoryRun.Changing(Add, needsAllKeys: SetsOrder))
             {
                 Takes = [Name, .. Publishers.All, .. Readers.All, .. Retention, .. DirectoryRun.ToChange],
                 Examples = """
@@ -55,15 +68,17 @@ internal static class TopicCommand
                       bft topic add 'acme/logs/*' --publish '*@acme' --read ops --retain-bytes 1GB
                       bft topic add acme/jobs --publish alice --read bob --until-done mill
                       bft topic add acme/rates --publish alice --read '*' --append-only --retain-age 10y
+                      bft topic add acme/bids --publish '*' --read '*' --ordered
 
                     Only one entry applies to a topic: the one with its name, or else the longest prefix. What you leave out
                     is copied from the entry that applied before. Without one, the lists are empty and everything is kept.
                     --publish and --read replace a copied list, and --add-publish and --add-read extend it.
                     """,
             },
-            new Subcommand("edit", "Change an entry. What you leave out stays as it is.", DirectoryRun.Changing(Edit))
+            new Subcommand("edit", "Change an entry. What you leave out stays as it is.",
+                DirectoryRun.Changing(Edit, WordOf, SetsOrder))
             {
-                Takes = [Name, .. Publishers.All, .. Readers.All, .. Retention, .. DirectoryRun.ToChange],
+                Takes = [Name, .. Publishers.All, .. Readers.All, .. Retention, DirectoryRun.Yes, .. DirectoryRun.ToChange],
                 Examples = "Examples:\n  bft topic edit acme/orders --add-read carol --retain-age none",
             },
             new Subcommand("list", "List the entries for topics. `bft topics` lists the topics that have messages.",
@@ -149,6 +164,11 @@ internal static class TopicCommand
             edit.KeepUntilDone(after.Name, names is ["none"] ? [] : names);
         }
 
+        if (SetsOrder(session))
+        {
+            SetOrder(session, edit, after);
+        }
+
         if (session.Get(AppendOnly))
         {
             edit.MakeAppendOnly(after.Name);
@@ -156,6 +176,26 @@ internal static class TopicCommand
         else if (after.RetainAge != before.RetainAge && edit.Cluster.PromiseOf(new Topic(after.Name)) is { Age: not null } promise)
         {
             edit.Note($"The topic stays append-only {TopicPromise.TermOf(promise)}. Add --append-only to promise the new age.");
+        }
+    }
+
+    private static bool SetsOrder(Session session) => session.Get(Ordered) || session.Has(Orderers);
+
+    private static void SetOrder(Session session, DirectoryEdit edit, DirectoryTopic topic)
+    {
+        string[] names = [.. session.Get(Orderers).SelectMany(text => text.Split(',', StringSplitOptions.TrimEntries))];
+        CommandException.ThrowIf(names.Contains("", StringComparer.Ordinal), "--orderers takes names separated by commas, or none.");
+        if (names is ["none"])
+        {
+            CommandException.ThrowIf(session.Get(Ordered), "--ordered needs at least one orderer.");
+            edit.EndOrder(topic.Name);
+            return;
+        }
+
+        edit.SetOrderers(topic.Name, session.Has(Orderers) ? names : null);
+        if (topic.RetainAge is null && (topic.RetainBytes is not null || edit.ConsumersOf(topic.Name) is not []))
+        {
+            edit.Note($"The records of the order are kept for ever, unless you give '{topic.Name}' a --retain-age too.");
         }
     }
 
@@ -190,6 +230,12 @@ internal static class TopicCommand
             $"Publish: {EntryFields.List(topic.Publishers)}", $"Read: {EntryFields.List(topic.Readers)}",
             $"Keeps: {EntryFields.RetentionOf(topic, cluster, name)}",
         ]));
+        if (cluster.Directory.OrderOf(name.Name) is { } order)
+        {
+            session.Answer($"Order: {order.OrderId}");
+            session.Answer($"Orderers: {Orders.OrderCommand.NamesOf(cluster, order.Orderers)}");
+        }
+
         await HoldView.ShowAsync(session, connection.Client, name);
     }
 
@@ -202,6 +248,7 @@ internal static class TopicCommand
             fields.WriteBoolean("appendOnly", promise is not null);
             fields.WriteNumberOrNull("appendOnlySeconds", (long?)promise?.Age?.TotalSeconds);
             fields.WriteStrings("untilDone", cluster.PolicyFor(name)?.UntilDone ?? []);
+            fields.WriteString("order", cluster.OrderOf(name)?.ToString());
         });
 
     private static Topic TopicOf(Session session)

@@ -15,6 +15,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
     private long _messages;
     private long _batches;
     private readonly Authors _authors = new(cluster);
+    private readonly OrderReport _order = new(session, cluster);
     private readonly Certifiers _certifiers = new();
     private readonly Dictionary<StreamId, Certifiers> _certifiersOf = []; // bound: the certified streams
 
@@ -48,6 +49,12 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         if (RequiresHeads && reader.Completeness is { Unconfirmed: [_, ..] } heads)
         {
             throw new CommandException(ExitCode.Invalid, HeadReport.WhyUnconfirmed(heads));
+        }
+
+        if (_batches > 0)
+        {
+            ExportedOrder? order = reader.Order;
+            _order.Add(reader.Topic!.Value, order?.Order, order?.FirstBatch ?? 0, order?.LastBatch ?? 0, order?.MissingBatches ?? 0);
         }
 
         comparison?.Complete();
@@ -156,6 +163,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
             say($"  The publisher {publisher} is faulty: its stream {stream} links to its own batch by a wrong digest.");
         }
 
+        _order.Say(say);
         ReportMissing(spans, outside, say);
         new RestoreReport(reader.Restores).Say(say);
         if (reader.Completeness is not { } heads)
@@ -181,6 +189,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         _certifiers.WriteWho(fields, cluster);
         fields.WriteBoolean("completenessProven", reader.Completeness is { Unconfirmed: [], IsRestored: false });
         new RestoreReport(reader.Restores).Write(fields);
+        _order.Write(fields);
         if (reader.Completeness is { } heads)
         {
             new HeadReport(heads, spans, cluster).Write(fields);

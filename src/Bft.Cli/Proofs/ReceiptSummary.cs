@@ -10,7 +10,7 @@ using Bft.Protocol.Receipts;
 namespace Bft.Cli.Proofs;
 
 /// <summary>What the receipts of one file prove together.</summary>
-internal sealed class ReceiptSummary(ReceiptReader reader)
+internal sealed class ReceiptSummary(ReceiptReader reader, OrderReport orders)
 {
     private readonly Dictionary<StreamId, StreamHeader> _streams = [];
     private readonly IncrementalHash _digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -24,6 +24,7 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
     private uint _timestampEpoch = uint.MaxValue;
     private long _receipts;
     private long _timestamps;
+    private long _ordered;
 
     /// <summary>The time by which all messages existed, or null unless each receipt has a timestamp.</summary>
     public DateTimeOffset? ExistedBy => _timestamps == _receipts ? DateTimeOffset.FromUnixTimeMilliseconds(_existedByMs) : null;
@@ -37,6 +38,8 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
         _streams.TryAdd(receipt.Header.Id, receipt.Header);
         _certifiers.Add(receipt.Certificate);
         _receipts++;
+        _ordered += receipt.Order is null ? 0 : 1;
+        orders.Add(receipt.Header.Topic, receipt.Order, receipt.OrderPosition?.Batch ?? 0, receipt.OrderPosition?.Batch ?? 0);
         if (receipt is { ExistedByMs: { } time, TimestampEpoch: { } epoch })
         {
             _timestamps++;
@@ -95,6 +98,7 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
                     fields.WriteNumber("timestampEpoch", _timestampEpoch);
                 }
 
+                orders.Write(fields);
                 fields.WriteBoolean("payloadMatches", _isCompared);
                 fields.WriteObjects("streams", _streams.Values, stream =>
                 {
@@ -135,6 +139,12 @@ internal sealed class ReceiptSummary(ReceiptReader reader)
         }
 
         _certifiers.Restores(cluster).Say(say);
+        orders.Say(say);
+        if (_ordered > 0 && _ordered < _receipts)
+        {
+            say($"  Only {_ordered:N0} of the {_receipts:N0} receipts have a position in an order.");
+        }
+
         say(_isCompared ? $"  The payload file matches the messages. SHA-256: {sha256}" : $"  SHA-256 of the concatenated messages: {sha256}");
         if (_hasLarge)
         {

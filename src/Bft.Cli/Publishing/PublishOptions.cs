@@ -45,6 +45,11 @@ internal static class PublishOptions
             + "about as large as the messages.",
     };
 
+    public static Option<bool> Ordered { get; } = new("--ordered")
+    {
+        Description = "In an ordered topic, also wait until the messages have their positions, and show those. Receipts then prove them.",
+    };
+
     public static Option<bool> Compress { get; } = new("--compress")
     {
         Description = "Compress batches with LZ4 when that saves space. Subscribers must support LZ4; Bft's own do.",

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Threading.Channels;
 using Bft.Cli.Files;
 using Bft.Client;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Receipts;
 
 namespace Bft.Cli.Publishing;
@@ -23,7 +24,7 @@ internal sealed class PublishRun : IAsyncDisposable
 #pragma warning disable CA2213 // It has no timer, and its token is still read after the run is disposed.
     private readonly CancellationTokenSource _failed = new();
 #pragma warning restore CA2213
-    private readonly Action<CertifiedBatch> _onCertified;
+    private readonly Action<CertifiedBatch, OrderPosition?> _onCertified;
     private readonly Channel<(long First, Task<CertifiedBatch> Certifying)> _batches = Channel.CreateBounded<(long, Task<CertifiedBatch>)>(new BoundedChannelOptions(BatchesMax) { SingleReader = true, SingleWriter = true });
     private readonly Task _following;
     private readonly Task _watching;
@@ -35,7 +36,7 @@ internal sealed class PublishRun : IAsyncDisposable
     /// <param name="route">Sends through that publisher.</param>
     /// <param name="receipts">Gets each batch's receipt before the batch counts as certified; null for none.</param>
     /// <param name="onCertified">Told of each batch, in order.</param>
-    public PublishRun(Publisher publisher, PublishRoute route, IRecordOutput? receipts, Action<CertifiedBatch> onCertified)
+    public PublishRun(Publisher publisher, PublishRoute route, IRecordOutput? receipts, Action<CertifiedBatch, OrderPosition?> onCertified)
     {
         _publisher = publisher;
         _route = route;
@@ -68,6 +69,15 @@ internal sealed class PublishRun : IAsyncDisposable
 
     /// <summary>Adds a timestamp to a receipt, if the user has asked for that.</summary>
     public Func<Receipt, Task<Receipt>> Stamp { get; init; } = Task.FromResult;
+
+    /// <summary>If it is set, a batch counts as certified only when it has its position too.</summary>
+    public OrderWatch? Order { get; init; }
+
+    /// <summary>The position of the last message that counts as certified.</summary>
+    public OrderPosition? LastPosition { get; private set; }
+
+    /// <summary>Messages after <see cref="Certified"/> that were certified too, but have no position yet.</summary>
+    public long WithoutPosition { get; private set; }
 
     /// <summary>Whether the user has turned the journal off.</summary>
     public bool IsWithoutJournal { get; init; }
@@ -110,6 +120,11 @@ internal sealed class PublishRun : IAsyncDisposable
     {
         _batches.Writer.TryComplete();
         await _publisher.DisposeAsync();
+        if (Order is not null)
+        {
+            await Order.DisposeAsync();
+        }
+
         await _following.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _watching;
     }
@@ -141,17 +156,18 @@ internal sealed class PublishRun : IAsyncDisposable
             await foreach ((long begin, Task<CertifiedBatch> certifying) in _batches.Reader.ReadAllAsync())
             {
                 first = begin;
-                List<CertifiedBatch> group = [await certifying];
+                List<(CertifiedBatch Batch, OrderedBatch? Placed)> group = [await PlaceAsync(await certifying)];
                 await SaveReceiptsAsync(group);
-                foreach (CertifiedBatch batch in group)
+                foreach ((CertifiedBatch batch, OrderedBatch? placed) in group)
                 {
                     Batches++;
                     WitnessesMin = Math.Min(WitnessesMin, batch.Certificate.WitnessCount);
                     LastSequence = batch.Sequence.Value;
+                    LastPosition = placed?.PositionOf(batch.MessageCount - 1);
                     Volatile.Write(ref _certified, _certified + batch.MessageCount);
                 }
 
-                group.ForEach(_onCertified);
+                group.ForEach(one => _onCertified(one.Batch, one.Placed?.PositionOf(0)));
             }
         }
         catch (Exception error)
@@ -180,8 +196,16 @@ internal sealed class PublishRun : IAsyncDisposable
         return _failed.CancelAsync();
     }
 
+    private async Task<(CertifiedBatch Batch, OrderedBatch? Placed)> PlaceAsync(CertifiedBatch batch)
+    {
+        WithoutPosition = batch.MessageCount;
+        OrderedBatch? placed = Order is null ? null : await Order.WaitAsync(batch);
+        WithoutPosition = 0;
+        return (batch, placed);
+    }
+
     /// <summary>Writes the receipt of the group's first batch, and adds the following batches that are already certified.</summary>
-    private async Task SaveReceiptsAsync(List<CertifiedBatch> group)
+    private async Task SaveReceiptsAsync(List<(CertifiedBatch Batch, OrderedBatch? Placed)> group)
     {
         if (_receipts is null)
         {
@@ -189,17 +213,17 @@ internal sealed class PublishRun : IAsyncDisposable
         }
 
         _encoded.ResetWrittenCount();
-        _encoded.Write((await Stamp(group[0].ToReceipt())).Encode());
-        while (_encoded.WrittenCount < ReceiptBytesMax && group.Count <= BatchesMax
+        _encoded.Write((await Stamp(group[0].Placed?.ToReceipt() ?? group[0].Batch.ToReceipt())).Encode());
+        while (Order is null && _encoded.WrittenCount < ReceiptBytesMax && group.Count <= BatchesMax
             && _batches.Reader.TryPeek(out (long First, Task<CertifiedBatch> Certifying) next)
             && next.Certifying.IsCompletedSuccessfully)
         {
             _batches.Reader.TryRead(out _);
-            group.Add(next.Certifying.Result);
-            _encoded.Write((await Stamp(group[^1].ToReceipt())).Encode());
+            group.Add((next.Certifying.Result, null));
+            _encoded.Write((await Stamp(group[^1].Batch.ToReceipt())).Encode());
         }
 
-        WithoutReceipt = group.Sum(batch => (long)batch.MessageCount);
+        WithoutReceipt = group.Sum(one => (long)one.Batch.MessageCount);
         _receipts.Write(_encoded.WrittenSpan);
         WithoutReceipt = 0;
     }

@@ -180,7 +180,8 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         string text = decoded is not null ? Contents.LineOf(decoded)
             : delivery.Error == DecodeError.None ? PayloadText.AsLine(delivery.Message.Payload.Span)
             : $"(malformed message: {delivery.Error})";
-        _pending.Write(Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{NameOf(delivery.Publisher)} {delivery.Sequence.Value}:{delivery.Position}  {text}\n")));
+        long batch = delivery.OrderPosition?.Batch ?? (long)delivery.Sequence.Value;
+        _pending.Write(Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{NameOf(delivery.Publisher)} {batch}:{delivery.Position}  {text}\n")));
     }
 
     private void WriteSkipped()
@@ -189,7 +190,7 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         {
             Json.Write("skipped", fields =>
             {
-                fields.WriteString("stream", skipped.Stream.ToString());
+                fields.WriteString(skipped.IsOfOrder ? "order" : "stream", skipped.Stream.ToString());
                 fields.WriteNumber("first", skipped.First.Value);
                 fields.WriteNumber("floor", skipped.Floor.Value);
             });
@@ -202,6 +203,11 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
     {
         MessageJson.WritePublisher(fields, delivery.Publisher, FindName(delivery.Publisher));
         MessageJson.WritePosition(fields, new MessagePosition(delivery.Stream, delivery.Sequence, delivery.Position));
+        if (delivery.OrderPosition is { } position)
+        {
+            fields.WriteString("orderPosition", position.ToString());
+        }
+
         fields.WriteBoolean("redelivery", delivery.IsRedelivery);
         fields.WriteBoolean("possibleRepeat", delivery.IsPossibleRepeat);
         if (delivery.Error != DecodeError.None)

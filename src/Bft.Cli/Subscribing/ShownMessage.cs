@@ -2,6 +2,7 @@ using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Receipts;
 
 namespace Bft.Cli.Subscribing;
@@ -10,6 +11,8 @@ namespace Bft.Cli.Subscribing;
 internal readonly record struct ShownMessage(
     StreamHeader Header, Sequence Sequence, int Position, DecodedMessage Content, bool IsRedelivery, bool IsPossibleRepeat)
 {
+    public OrderPosition? OrderPosition { get; private init; }
+
     public PublicKey Publisher => Header.Publisher;
 
     public StreamId Stream => Header.Id;
@@ -19,8 +22,14 @@ internal readonly record struct ShownMessage(
     public DecodeError Error => Content.Error;
 
     public static ShownMessage Of(in Delivery delivery) => new(
-        delivery.Batch.Header, delivery.Sequence, delivery.Position, delivery.Content, delivery.IsRedelivery, delivery.IsPossibleRepeat);
+        delivery.Batch.Header, delivery.Sequence, delivery.Position, delivery.Content, delivery.IsRedelivery, delivery.IsPossibleRepeat)
+    {
+        OrderPosition = delivery.OrderPosition,
+    };
 
     public static ShownMessage Of(VerifiedReceipt receipt, ProvenMessage message) => new(
-        receipt.Header, receipt.Sequence, message.Position, message.Content, IsRedelivery: false, receipt.Statement.Statement.Body.IsPossibleRepeat);
+        receipt.Header, receipt.Sequence, message.Position, message.Content, IsRedelivery: false, receipt.Statement.Statement.Body.IsPossibleRepeat)
+    {
+        OrderPosition = receipt.OrderPosition is { } first ? first with { Index = message.Position } : null,
+    };
 }

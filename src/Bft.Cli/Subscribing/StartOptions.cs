@@ -4,6 +4,7 @@ using Bft.Cli.Clusters;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Cli.Subscribing;
@@ -35,6 +36,12 @@ internal static class StartOptions
             + "such as 2026-12-24 or 2026-12-24T18:00Z. A date without a zone is local time.",
     };
 
+    public static Option<bool> Ordered { get; } = new("--ordered")
+    {
+        Description = "Use the topic's one order, which is the same for every reader. A position is then BATCH[:MESSAGE] in that "
+            + "order. The topic must be ordered; see `bft order`.",
+    };
+
     public static Option[] All { get; } = [From, Tail, Since];
 
     /// <summary>The option that chose the start, or null.</summary>
@@ -47,6 +54,11 @@ internal static class StartOptions
         string? problem = All.Count(session.Has) > 1 ? "use only one of --from, --tail and --since."
             : session.Get(Tail) is < 0 or > SubscriptionOptions.TailMax ? "--tail must be from 0 to 1,000,000."
             : null;
+        if (problem is null && session.Get(Ordered))
+        {
+            return InOrder(session);
+        }
+
         _ = PositionsIn(session);
         return problem is not null ? throw new CommandException(ExitCode.Usage, problem) : new SubscriptionOptions
         {
@@ -60,7 +72,7 @@ internal static class StartOptions
     /// <exception cref="CommandException">A position does not name exactly one stream of the topic, or lies beyond its end.</exception>
     public static async Task<SubscriptionOptions> WithPositionsAsync(Session session, Connection connection, Topic topic, SubscriptionOptions options)
     {
-        if (PositionsIn(session) is not { Length: > 0 } positions)
+        if (options.Ordered || PositionsIn(session) is not { Length: > 0 } positions)
         {
             return options;
         }
@@ -100,6 +112,17 @@ internal static class StartOptions
             ? (age < now - DateTimeOffset.UnixEpoch ? now - age : DateTimeOffset.UnixEpoch)
             : throw new CommandException(
                 ExitCode.Usage, $"{option}: '{text}' is neither a duration, such as 90s, 1h or 7d, nor a date, such as 2026-12-24 or 2026-12-24T18:00Z.");
+    }
+
+    private static SubscriptionOptions InOrder(Session session)
+    {
+        CommandException.ThrowIf(session.Has(Tail) || session.Has(Since), "--ordered starts at a position, so use --from and not --tail or --since.");
+        string? from = session.Get(From);
+        SubscriptionOptions options = new() { Ordered = true, From = from is Latest ? StartFrom.Latest : StartFrom.Earliest };
+        return from is null or Earliest or Latest or AtCursor ? options
+            : OrderPosition.TryParse(from.Trim(), out OrderPosition position) ? options with { StartAtPosition = position }
+            : throw new CommandException(
+                ExitCode.Usage, $"with --ordered, --from takes earliest, latest, or a position such as 120 or 120:4, but got '{from}'.");
     }
 
     private static (string Stream, CursorPosition At)[] PositionsIn(Session session) =>

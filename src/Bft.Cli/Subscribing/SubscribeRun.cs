@@ -112,7 +112,7 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
         if (subscription.IsNewCursor)
         {
             string start = options.From == StartFrom.Latest ? "with new messages only"
-                : options is { StartAt: null, Tail: null, Since: null } ? "at the earliest message"
+                : options is { StartAt: null, StartAtPosition: null, Tail: null, Since: null } ? "at the earliest message"
                 : $"where {StartOptions.GivenIn(session)!.Name} says";
             string subjects = options.Subjects is null ? "" : " and these subjects";
             session.Note($"The cursor '{options.CursorName}' is new for topic '{subscription.Topic}'{subjects}, so reading starts {start}.");

@@ -1,0 +1,224 @@
+using System.CommandLine;
+using Bft.Cli.Clusters;
+using Bft.Cli.Commands;
+using Bft.Cli.Directories;
+using Bft.Cli.Output;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Crypto;
+
+namespace Bft.Cli.Orders;
+
+/// <summary>`bft order`: runs an orderer, shows the state of ordered topics, and replaces their orderers.</summary>
+internal static class OrderCommand
+{
+    private static readonly Argument<string> Name = new("TOPIC") { Description = "An ordered topic." };
+
+    private static readonly Argument<string?> Shown = new("TOPIC")
+    {
+        Description = "An ordered topic. Default: all that this identity may use.",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
+
+    private static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Approve without asking." };
+
+    public static Command Create()
+    {
+        Command command = new("order", "Run an orderer, which gives a topic one order for all readers, or show and replace orderers.")
+        {
+            OrdererProcess.CreateCommand(),
+            new Subcommand("status", "Show a topic's orderers, their leader, and how many batches wait for a position.", ShowAsync)
+            {
+                Takes = [Shown, .. DirectoryRun.ToRead],
+                Examples = """
+                    Examples:
+                      bft order status bids
+                      bft order status --json
+
+                    If batches are waiting, the command gives the orderers 6 s to make a cut. It exits with 12 if they do not.
+                    """,
+            },
+            new Subcommand("approve", "Agree, with an orderer's key, to the orderers that a topic's owner asks for.", ApproveAsync)
+            {
+                Takes = [Name, Yes, .. DirectoryRun.ToRead],
+                Examples = """
+                    Examples:
+                      bft order approve bids --identity orderer
+
+                    The new orderers take over when a quorum of the present ones have approved. You cannot take that back.
+                    """,
+            },
+            new Subcommand("finish", "Take away the rights of former orderers, once the new ones have taken over.", FinishAsync)
+            {
+                Takes = [Name, .. DirectoryRun.ToChange],
+                Examples = "Examples:\n  bft order finish bids",
+            },
+        };
+        HelpWithExamples.Add(command, """
+            Examples:
+              bft client add orderer                      each organisation adds a client for its orderer
+              bft order run --identity orderer            and runs it
+              bft topic add bids --ordered                the owner makes a topic ordered
+              bft subscribe bids --ordered                every reader gets the same order
+
+            To replace orderers, start the new ones, and then:
+              bft topic edit bids --orderers NAMES        the owner names all that are to order
+              bft order approve bids --identity orderer   the other organisations agree
+              bft order finish bids                       the owner ends the rights of the former ones
+            """);
+        return command;
+    }
+
+    public static string NamesOf(ClusterFile cluster, IEnumerable<PublicKey> keys) => string.Join(", ", keys.Select(key => NameOf(cluster, key)));
+
+    private static string NameOf(ClusterFile cluster, PublicKey key) => cluster.NameOf(key) ?? $"key {key.ToString()[..8]}";
+
+    private static Connection Open(Session session) => Connection.Open(session, reloads: false);
+
+    private static Task<OrderStatus> StatusOfAsync(Session session, Connection connection, string topic)
+    {
+        string name = connection.Topic(topic).Name;
+        return DirectoryRun.ReadAsync(session, connection, stop => connection.Client.Orders.GetStatusAsync(name, stop));
+    }
+
+    private static async Task<ExitCode> ShowAsync(Session session)
+    {
+        await using Connection connection = Open(session);
+        ClusterFile cluster = await DirectoryRun.ReadAsync(session, connection, connection.Client.Directory.RefreshAsync);
+        string[] topics = session.Get(Shown) is { } named ? [named] : [.. cluster.Directory.Orders.Select(order => order.Name)
+            .Where(name => cluster.MayRead(new(BuiltInTopics.Order + name), connection.Client.Identity))];
+        if (topics is [])
+        {
+            session.Say("This identity may use no ordered topic. `bft topic add TOPIC --ordered` makes one.");
+        }
+
+        bool isStalled = false;
+        foreach (string topic in topics)
+        {
+            OrderStatus status = await StatusOfAsync(session, connection, topic);
+            Show(session, connection.Cluster, topic, status);
+            isStalled |= status.WhyStalled is not null;
+        }
+
+        return isStalled ? ExitCode.UnderQuorum : ExitCode.Ok;
+    }
+
+    private static void Show(Session session, ClusterFile cluster, string topic, OrderStatus status)
+    {
+        session.Event("order", fields =>
+        {
+            fields.WriteString("topic", topic);
+            fields.WriteString("order", status.Id.ToString());
+            fields.WriteString("leader", NameOf(cluster, status.Leader));
+            fields.WriteNumber("term", status.Term);
+            fields.WriteNumber("quorum", status.Quorum);
+            fields.WriteNumber("cuts", status.Height);
+            fields.WriteNumber("orderedBatches", status.OrderedBatches);
+            fields.WriteNumberOrNull("waitingBatches", status.WaitingBatches);
+            fields.WriteBoolean("stalled", status.WhyStalled is not null);
+            fields.WriteString("reason", status.WhyStalled);
+            fields.WriteObjects("orderers", status.Orderers, orderer =>
+            {
+                fields.WriteString("name", cluster.NameOf(orderer.Key));
+                fields.WriteString("key", orderer.Key.ToString());
+                fields.WriteNumber("cuts", orderer.Height);
+                fields.WriteString("lastRecord", orderer.LastRecord?.UtcDateTime.ToString("O", null));
+                fields.WriteBoolean("approved", orderer.HasApproved);
+            });
+            fields.WriteStrings("nextOrderers", status.NextOrderers.Select(key => NameOf(cluster, key)));
+            fields.WriteStrings("formerOrderers", status.FormerOrderers.Select(key => NameOf(cluster, key)));
+        });
+        session.Answer(TerminalText.Lines(
+        [
+            $"Topic: {topic}", $"Order: {status.Id}",
+            $"Ordered: {Counted.Batches(status.OrderedBatches)} in {Counted.Of(status.Height, "cut", "cuts")}",
+            $"Waiting: {(status.WaitingBatches is { } waiting ? Counted.Batches(waiting) : "unknown without the right to read the topic")}",
+            $"Leader: {NameOf(cluster, status.Leader)}, in term {status.Term}; a quorum is {status.Quorum} of {status.Orderers.Count}",
+        ]));
+        TextTable table = new("ORDERER", "CUTS", "LAST RECORD");
+        foreach (OrdererInfo orderer in status.Orderers)
+        {
+            table.Add(NameOf(cluster, orderer.Key), Amounts.Number(orderer.Height), orderer.LastRecord is { } time ? $"{Amounts.Age(time)} ago" : "none");
+        }
+
+        table.Show(session, "");
+        if (ReplacementOf(cluster, topic, status) is { } replacement)
+        {
+            session.Answer(replacement);
+        }
+
+        if (status.WhyStalled is { } reason)
+        {
+            session.Answer($"The order is stalled. {reason}");
+        }
+    }
+
+    private static string? ReplacementOf(ClusterFile cluster, string topic, OrderStatus status)
+    {
+        if (status.NextOrderers is [])
+        {
+            return status.FormerOrderers is [] ? null
+                : $"The former orderers may stop: {NamesOf(cluster, status.FormerOrderers)}. `bft order finish {Screen.Quoted(topic)}` ends their rights.";
+        }
+
+        PublicKey[] approvers = [.. status.Orderers.Where(one => one.HasApproved).Select(one => one.Key)];
+        return IsHandedOver(status) ? "These orderers have just taken over, and have not made their first cut yet."
+            : $"The owner asks for the orderers {NamesOf(cluster, status.NextOrderers)}. That needs {status.Quorum} approvals, and has "
+                + (approvers is [] ? "none." : $"{approvers.Length}: {NamesOf(cluster, approvers)}.");
+    }
+
+    private static bool IsHandedOver(OrderStatus status) => status.NextOrderers.SequenceEqual(status.Orderers.Select(one => one.Key));
+
+    private static async Task ApproveAsync(Session session)
+    {
+        await using Connection connection = Open(session);
+        string topic = session.Get(Name);
+        OrderStatus status = await StatusOfAsync(session, connection, topic);
+        if (status.NextOrderers is [] || IsHandedOver(status))
+        {
+            session.Say($"No change of the orderers of '{topic}' waits for an approval.");
+            return;
+        }
+
+        string present = NamesOf(connection.Cluster, status.Orderers.Select(one => one.Key));
+        string next = NamesOf(connection.Cluster, status.NextOrderers);
+        CommandException.ThrowIf(
+            status.Orderers.All(one => one.Key != connection.Client.Identity),
+            $"{connection.IdentityName} does not order '{topic}'. Pass the key of one of these as --identity: {present}.", ExitCode.Invalid);
+        CommandException.ThrowIf(
+            !session.Get(Yes) && !await Question.AskAsync(session, $"'{topic}' is ordered by {present}. Hand it over to {next}?"),
+            "nothing was approved. Answer yes, or pass --yes.");
+        await DirectoryRun.ReadAsync(session, connection, async stop =>
+        {
+            await connection.Client.Orders.ApproveAsync(topic, status, stop);
+            return true;
+        });
+        session.Event("approved", fields =>
+        {
+            fields.WriteString("topic", topic);
+            fields.WriteStrings("nextOrderers", status.NextOrderers.Select(key => NameOf(connection.Cluster, key)));
+        });
+        session.Say($"✓ Approved the orderers {next}. `bft order status {Screen.Quoted(topic)}` shows when they have taken over.");
+    }
+
+    private static async Task FinishAsync(Session session)
+    {
+        string topic = session.Get(Name);
+        OrderStatus status;
+        await using (Connection connection = DirectoryRun.Open(session))
+        {
+            status = await StatusOfAsync(session, connection, topic);
+            CommandException.ThrowIf(
+                status.NextOrderers is not [], $"the former orderers are still needed. {ReplacementOf(connection.Cluster, topic, status)}",
+                ExitCode.UnderQuorum);
+        }
+
+        await DirectoryRun.Changing((_, edit) =>
+        {
+            CommandException.ThrowIf(
+                edit.FindOrder(topic)?.Orderers.SequenceEqual(status.Orderers.Select(one => one.Key)) != true,
+                "the topic's orderers were changed meanwhile. Run the command again.", ExitCode.Invalid);
+            edit.DropFormerOrderers(topic);
+        })(session);
+    }
+}
