@@ -194,7 +194,7 @@ public static class Planted
         new("order-reader-ends-short", "a reader ends although batches still wait for their positions"),
         new("order-snapshot-unchecked", "a snapshot is not compared with its cut"),
         new("order-replaced-unapproved", "a leader can replace the orderers without their approval"),
-        new("order-old-charter-counts", "replaced orderers can still make a cut final"),
+        new("order-proof-unchecked", "a verifier does not check the signatures of a position's cut"),
         new("group-stop-forgets-acks", "a consumer's last record leaves out its acknowledgements"),
         new("group-runs-unclaimed", "a job runs before the record that claims it is stored"),
         new("group-never-lends", "an owner lends no job to an idle member"),

@@ -5,7 +5,7 @@ using System.Text.Json;
 
 namespace Bft.Sim;
 
-/// <summary>`--profile groups` and `--profile gateways`: runs seed by seed until one breaks a property.</summary>
+/// <summary>The profiles `groups`, `gateways` and `orders`: runs seed by seed until one breaks a property.</summary>
 internal static class ModelMode
 {
     public static async Task<int> RunAsync(SimInvocation sim)

@@ -10,6 +10,7 @@ internal static class Profiles
 
     public const string Groups = "groups";
     public const string Gateways = "gateways";
+    public const string Orders = "orders";
 
     public const string Releases = "releases";
 
@@ -46,11 +47,12 @@ internal static class Profiles
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
         (Groups, "consumer groups with crashes, stalls, retention and failing jobs; no witnesses are simulated"),
         (Gateways, "gateways that take over from each other, with crashes, stalls, partitions, wrong clocks and liars"),
+        (Orders, "an ordered topic with faulty orderers that run twice, crashes, partitions, retention, purges and replacements"),
         (Exhaustive, "n = 4: all delivery orders and crashes of a small scope; takes no seeds"),
     ];
 
     /// <summary>The plan of a seed: the same on every machine.</summary>
-    /// <param name="name">One of <see cref="All"/>, but <see cref="Exhaustive"/>, <see cref="Groups"/> and <see cref="Gateways"/>.</param>
+    /// <param name="name">One of <see cref="All"/>, but <see cref="Exhaustive"/> and those of a <see cref="ModelRun"/>.</param>
     /// <param name="seed">All chance.</param>
     /// <exception cref="ArgumentOutOfRangeException">There is no such profile.</exception>
     public static RunPlan Draw(string name, ulong seed)

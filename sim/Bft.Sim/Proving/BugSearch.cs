@@ -37,6 +37,7 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
     {
         "group" => Profiles.Groups,
         "gateway" => Profiles.Gateways,
+        "order" => Profiles.Orders,
         _ => null,
     };
 

@@ -1,5 +1,6 @@
 using Bft.Sim.Gateways;
 using Bft.Sim.Groups;
+using Bft.Sim.Orders;
 
 namespace Bft.Sim;
 
@@ -14,10 +15,19 @@ internal sealed record ModelViolation(string Checker, string Property, string Te
 /// <param name="Counts">How often some things have happened, by their names in the plural.</param>
 internal sealed record ModelRun(ModelViolation? Violation, (string Name, long Count)[] Counts)
 {
-    public static bool IsProfile(string? profile) => profile is Profiles.Groups or Profiles.Gateways;
+    public static bool IsProfile(string? profile) => profile is Profiles.Groups or Profiles.Gateways or Profiles.Orders;
 
-    public static ModelRun Perform(string profile, ulong seed) =>
-        profile == Profiles.Groups ? Of(new GroupRun(seed).Run()) : Of(new GatewaysRun(seed).Run());
+    public static ModelRun Perform(string profile, ulong seed) => profile switch
+    {
+        Profiles.Groups => Of(new GroupRun(seed).Run()),
+        Profiles.Gateways => Of(new GatewaysRun(seed).Run()),
+        _ => Of(new OrdersRun(seed).Run()),
+    };
+
+    private static ModelRun Of(OrdersRun run) => new(
+        run.Ledger.Violation,
+        [("crashes", run.Crashes), ("openings", run.Ledger.Openings), ("cuts", run.Ledger.Cuts),
+            ("replacements", run.Ledger.Replacements), ("deliveries", run.Ledger.Deliveries), ("skipped batches", run.Ledger.Skips)]);
 
     private static ModelRun Of(GroupRun run) => new(
         run.Checkers.Violation,

@@ -149,20 +149,21 @@ internal sealed class CutReader : IAsyncDisposable
     /// <summary>A higher cut is final, and the next one is missing. Returns false if it may still come.</summary>
     private async ValueTask<bool> TryPassHoleAsync(VotedCut? lowest)
     {
-        bool hasReadAll = _unread.All(stream => _shown.GetValueOrDefault(stream) > Next);
-        bool isDeleted = hasReadAll && _hasSeenLoss && Next < _provenEnd;
+        // No stream can still bring a cut below this position.
+        long readUpTo = _unread.Select(stream => _shown.GetValueOrDefault(stream)).Append(_droppedFrom).Min();
+        bool isDeleted = _hasSeenLoss && Next < Math.Min(readUpTo, _provenEnd);
 #if PLANTED
-        isDeleted |= Planted.Is("order-reader-skips-holes");
+        isDeleted |= Planted.Is("order-reader-skips-holes") && Next < readUpTo && Next < (_provenEnd = Cuts.End);
 #endif
-        if (Next < _droppedFrom && isDeleted)
+        if (isDeleted)
         {
-            Next = Math.Min(lowest?.Cut.First ?? _droppedFrom, Math.Max(_provenEnd, Next + 1));
+            Next = Math.Min(lowest?.Cut.First ?? long.MaxValue, Math.Min(readUpTo, _provenEnd));
             _last = null;
             return true;
         }
 
         _holeSinceMs ??= _host.NowMs;
-        if (Next < _droppedFrom && !(hasReadAll && _host.NowMs >= _holeSinceMs + HoleMs))
+        if (Next < _droppedFrom && (readUpTo <= Next || _host.NowMs < _holeSinceMs + HoleMs))
         {
             return false;
         }
@@ -200,6 +201,10 @@ internal sealed class CutReader : IAsyncDisposable
         _feed = null;
         _end = (await _host.GetHeadAsync(_end.Topic).ConfigureAwait(false)).Positions;
         _droppedFrom = long.MaxValue;
+        if (Cuts.Top is { } top)
+        {
+            OnFinal(top); // It may have been dropped, and no record may have its proof.
+        }
 
         // In each stream, the record at Low is not above the position, or is the first one. The record at High is above it.
         Dictionary<StreamId, (ulong Low, ulong High)> ranges = _end.Positions.ToDictionary(at => at.Key, at => (0UL, at.Value.Next.Value));

@@ -88,11 +88,10 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
             }
 
             // The last gap is reported when nothing follows it, and a gap at the end may end the reading.
-            long before = cuts.Next;
             if (!await TryQueueAsync(_reported < _position ? 0 : IdleMs).ConfigureAwait(false))
             {
-                _position = cuts.Next;
-                return before < cuts.Next || _reported < _position ? TakeGap() : await IdleAsync().ConfigureAwait(false);
+                MoveTo(cuts.Next);
+                return TakeGap() ?? await IdleAsync().ConfigureAwait(false);
             }
         }
     }
@@ -122,6 +121,16 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
         return true;
     }
 
+    /// <summary>Passes over the positions of deleted cuts, which may have moved any stream.</summary>
+    private void MoveTo(long position)
+    {
+        if (position > _position)
+        {
+            _position = position;
+            _passed.Clear();
+        }
+    }
+
     private OrderedItem? TakeGap()
     {
         if (_reported == _position)
@@ -140,13 +149,8 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
     /// <summary>Takes one step in the first run, and returns an item if that step has one.</summary>
     private async ValueTask<OrderedItem?> AdvanceAsync(QueuedRun next)
     {
-        if (_lastCut is not null && next.Cut.Cut != _lastCut && next.Cut.Cut.First > _lastCut.End)
-        {
-            _passed.Clear(); // Deleted cuts may have moved any stream.
-        }
-
         _lastCut = next.Cut.Cut;
-        _position = Math.Max(_position, next.Position);
+        MoveTo(next.Position);
         (StreamHeader stream, _, Sequence end) = next.Run;
         Slot slot = new(stream.Id, next.SlotAt(_position));
         bool isLost = SlotRun.IsPurged(stream, host.ClosedUpTo) && slot.Sequence >= _head.Positions.PositionOf(stream.Id).Next;

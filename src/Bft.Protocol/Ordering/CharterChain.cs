@@ -46,9 +46,6 @@ internal sealed record CharterChain(OrderGenesis Genesis, ISignatureScheme Schem
         long height = voted.Cut.Height;
         bool isAfterStart = number == 0 || height > Replacements.ElementAtOrDefault(number - 1)?.Cut.Height;
         bool isBeforeEnd = number >= Number || height <= Replacements[number].Cut.Height;
-#if PLANTED
-        isBeforeEnd |= Planted.Is("order-old-charter-counts");
-#endif
         return isAfterStart && isBeforeEnd && IsQuorum(voted.Votes);
     }
 

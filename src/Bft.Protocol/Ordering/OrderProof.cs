@@ -85,6 +85,12 @@ internal sealed record OrderProof(OrderGenesis Genesis, IReadOnlyList<VotedCut> 
             chain = chain.With(cut);
         }
 
+#if PLANTED
+        if (Planted.Is("order-proof-unchecked"))
+        {
+            return chain;
+        }
+#endif
         return chain.IsFinal(Final) ? chain : null;
     }
 }

@@ -11,7 +11,7 @@ public sealed class SliceTests(ITestOutputHelper output)
     private static readonly ulong LastSeed = TestRun.Size(200UL, 2_000UL);
     private static readonly TimeSpan GateLimit = TimeSpan.FromHours(1);
 
-    /// <summary>The profiles groups, gateways and exhaustive have tests of their own.</summary>
+    /// <summary>The profiles groups, gateways, orders and exhaustive have tests of their own.</summary>
     [Theory]
     [MemberData(nameof(Profiles.ProfileTests.Names), MemberType = typeof(Profiles.ProfileTests))]
     public void The_first_seeds_of_each_profile_hold(string profile)
