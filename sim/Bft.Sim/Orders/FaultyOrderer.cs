@@ -39,13 +39,14 @@ internal sealed class FaultyOrderer(OrdersRun run, NamedSignatures key, Vices vi
 {
     private (StoredStream Stream, int End)? _heldBack;
     private OrderRecord? _last;
+    private (StoredStream Stream, int Floor, long AtMs)? _deletion;
     private int _signedUpTo;
 
     private CharterChain Chain => Orderer!.Cuts.Chain;
 
     public override void Step()
     {
-        if (Run.AreLiarsQuiet || (Has(Vices.FallsSilent) && !Run.HasFaults))
+        if (Run.AreLiarsQuiet || (!Run.HasFaults && (Has(Vices.FallsSilent) || Run.HasSplitLocks)))
         {
             return;
         }
@@ -68,14 +69,15 @@ internal sealed class FaultyOrderer(OrdersRun run, NamedSignatures key, Vices vi
             Send(_last.Encode());
         }
 
-        if (Has(Vices.Forges) && Run.Random.Next(40) == 0)
+        if (Has(Vices.Forges) && Run.Random.Next(Run.IsAnyBehind ? 4 : 40) == 0)
         {
             Forge();
         }
 
-        if (Has(Vices.Equivocates) && Stream is { } stream && Run.Random.Next(20) == 0)
+        if (_deletion is var (stream, floor, atMs) && Run.NowMs >= atMs)
         {
-            Run.Records.Delete(stream, stream.Batches.Count - Run.Random.Next(2));
+            Run.Records.Delete(stream, floor);
+            _deletion = null;
         }
 
         Flush();
@@ -119,8 +121,22 @@ internal sealed class FaultyOrderer(OrdersRun run, NamedSignatures key, Vices vi
         {
             Flush();
             Cut other = Orderer.Frontier.Extend([], Orderer.Frontier.PurgedUpTo, null).Cut!;
-            Send((record with { Commit = new VotedCut(other, Chain.Sign(commit.Votes.Vote with { Subject = other.Digest }, Key)) }).Encode());
+            Equivocate(record with { Commit = new VotedCut(other, Chain.Sign(commit.Votes.Vote with { Subject = other.Digest }, Key)) });
         }
+    }
+
+    /// <summary>The second record goes to another stream, or follows the first one, which is deleted before all have read it.</summary>
+    private void Equivocate(OrderRecord second)
+    {
+        if (Stream is not { } stream || Run.Random.Next(2) == 0)
+        {
+            Run.Records.Add(Run.Records.NewStream(Key.PublicKey, null), new StoredBatch(Run.NowMs, [second.Encode()]));
+            return;
+        }
+
+        _deletion = (stream, stream.Batches.Count, Run.NowMs + 100);
+        Run.RandomCorrect().Line.Deafen(Key.PublicKey, Run.NowMs + 200);
+        Send(second.Encode());
     }
 
     private bool Has(Vices vice) => vices.HasFlag(vice);

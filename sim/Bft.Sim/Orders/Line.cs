@@ -19,6 +19,8 @@ internal sealed class Line(OrdersRun run)
     public bool HasArrived(StoredStream stream, StoredBatch batch) =>
         run.NowMs > batch.CertifiedMs + _delayMs && run.NowMs >= _deafUntilMs.GetValueOrDefault(stream.Header.Publisher);
 
+    public void Deafen(PublicKey key, long untilMs) => _deafUntilMs[key] = untilMs;
+
     public void Fail()
     {
         long untilMs = run.FaultEnd();
@@ -33,7 +35,7 @@ internal sealed class Line(OrdersRun run)
             default:
                 foreach (PublicKey key in run.AllKeys.Where(_ => run.Random.Next(3) == 0))
                 {
-                    _deafUntilMs[key] = untilMs;
+                    Deafen(key, untilMs);
                 }
 
                 break;

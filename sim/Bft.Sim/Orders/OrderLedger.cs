@@ -15,7 +15,7 @@ internal sealed class OrderLedger(OrdersRun run)
     private readonly Dictionary<long, List<(StoredStream Stream, int Slot)>> _proofs = []; // correct orderers' records, by final cut
     private readonly Dictionary<StoredStream, int> _scanned = [];
     private readonly Dictionary<StoredStream, int> _ordered = [];
-    private readonly List<(Cut Cut, long FinalMs)> _cuts = [];
+    private readonly List<(Cut Cut, long FinalMs, long Slots)> _cuts = [];
     private readonly List<(StoredStream? Stream, Slot Slot, int Cut)> _positions = [];
     private readonly List<Charter> _charters = [run.Chain.Genesis.Charter];
     private long _scannedVersion;
@@ -32,6 +32,10 @@ internal sealed class OrderLedger(OrdersRun run)
     public long Deliveries { get; private set; }
 
     public long Skips { get; private set; }
+
+    /// <summary>Whether correct orderers have committed to different cuts at the next height.</summary>
+    public bool HasSplitLocks => Signed.AsEnumerable().Reverse().Select(one => one.Cut).OfType<Cut>()
+        .TakeWhile(cut => cut.Height > Cuts).DistinctBy(cut => cut.Digest).Skip(1).Any();
 
     public long End => _positions.Count;
 
@@ -99,6 +103,12 @@ internal sealed class OrderLedger(OrdersRun run)
         if (orderer.Cuts.ForkHeight is not null || orderer.Cuts.Height > Cuts)
         {
             Fail("one-order", $"The {process.Key} has a final cut that no quorum has signed, or two at one height.");
+        }
+
+        if (orderer.Frontier.Cut is { } cut && cut.Height <= Cuts
+            && orderer.Frontier.Streams.Sum(slots => slots.Count) != _cuts[(int)cut.Height - 1].Slots)
+        {
+            Fail("one-order", $"The frontier of the {process.Key} is not that of the cut {cut.Height}.");
         }
 
         if (orderer.HasTwin)
@@ -252,7 +262,7 @@ internal sealed class OrderLedger(OrdersRun run)
             Order(slots);
         }
 
-        _cuts.Add((cut, run.NowMs));
+        _cuts.Add((cut, run.NowMs, _ordered.Where(one => one.Key.Header.Incarnation.Counter > cut.PurgedUpTo).Sum(one => one.Value)));
         if (cut.Replacement is { Charter: var next })
         {
             if (!HasQuorum(new OrderVote(OrderVoteKind.Approve, Replacements, 0, 0, next.Digest)))

@@ -14,7 +14,6 @@ namespace Bft.Sim.Orders;
 internal sealed class OrdersRun
 {
     private const int TickMs = 50;
-    private const long FaultsEndMs = 40_000;
 
     /// <summary>Each leader may fail once, with the longest timeout, and so may each of two charters.</summary>
     private const long HealingMsMax = 400_000;
@@ -31,6 +30,8 @@ internal sealed class OrdersRun
     private readonly bool _deletes;
     private readonly bool _purges;
     private readonly bool _replaces;
+    private readonly bool _endsInBlackout;
+    private long _faultsEndMs = 40_000;
 
     public OrdersRun(ulong seed)
     {
@@ -41,6 +42,7 @@ internal sealed class OrdersRun
         _deletes = Random.Next(2) == 0;
         _purges = Random.Next(4) == 0;
         _replaces = Random.Next(3) == 0;
+        _endsInBlackout = Random.Next(6) == 0;
         PauseMs = Random.Next(3) * 100;
         RefreshMs = Random.Next(2) == 0 ? null : 30_000;
         CheckpointRecords = Random.Next(2) == 0 ? 8 : 200;
@@ -71,7 +73,12 @@ internal sealed class OrdersRun
 
     public long Crashes { get; set; }
 
-    public bool HasFaults => NowMs < FaultsEndMs;
+    public bool HasFaults => NowMs < _faultsEndMs;
+
+    /// <summary>Whether the faults have ended early, at a moment when only a lock that is freed lets the order go on.</summary>
+    public bool HasSplitLocks { get; private set; }
+
+    public bool IsAnyBehind => Correct.Any(one => one.Orderer?.Frontier.Height < one.Orderer?.Cuts.Height);
 
     public bool AreLiarsQuiet { get; private set; }
 
@@ -88,9 +95,11 @@ internal sealed class OrdersRun
 
     public bool IsFaulty(PublicKey key) => _faulty.Contains(key);
 
+    public SimulatedOrderer RandomCorrect() => Random.GetItems([.. Correct], 1)[0];
+
     public bool IsCrashDue() => HasFaults && Random.Next(600) < _faultsPerMinute;
 
-    public long FaultEnd() => Math.Min(FaultsEndMs, NowMs + Random.Next(Random.Next(2) == 0 ? 1000 : 10_000));
+    public long FaultEnd() => Math.Min(_faultsEndMs, NowMs + Random.Next(Random.Next(2) == 0 ? 1000 : 10_000));
 
     public OrdersRun Run()
     {
@@ -123,8 +132,14 @@ internal sealed class OrdersRun
         }
 
         Await("the faults' end", () => !HasFaults, batchesPerMinute: _batchesPerMinute);
+        if (_endsInBlackout)
+        {
+            Blackout();
+        }
+
+        Publish(0);
         (StoredStream Stream, int End)[] due = [.. Topic.Streams.Select(stream => (stream, stream.Batches.Count))];
-        Await("the order of the batches", () => due.All(one => Ledger.IsOrdered(one.Stream, one.End)) && !IsReplacing, batchesPerMinute: 60);
+        Await("the order of the batches", () => due.All(one => Ledger.IsOrdered(one.Stream, one.End)) && !IsReplacing, batchesPerMinute: 300);
         for (int publisher = 0; publisher < _publishers.Length; publisher++)
         {
             Publish(publisher);
@@ -164,6 +179,20 @@ internal sealed class OrdersRun
         }
     }
 
+    /// <summary>No orderer reads another's records for some seconds, and then all records are deleted.</summary>
+    private void Blackout()
+    {
+        long endMs = NowMs + Random.Next(1000, 8000);
+        foreach (SimulatedOrderer orderer in _orderers)
+        {
+            _keys.ForEach(key => orderer.Line.Deafen(key.PublicKey, endMs));
+        }
+
+        Await("the blackout's end", () => NowMs >= endMs, batchesPerMinute: 60);
+        HasLostRecords = true;
+        Records.Streams.ForEach(stream => Records.Delete(stream, stream.Batches.Count));
+    }
+
     private string Describe() =>
         $"The order has {Ledger.Cuts} cuts, {Ledger.End} positions and {Ledger.Replacements} replacements. The readers are at "
         + $"{string.Join(", ", _readers.Select(reader => reader.Position))}. " + string.Join(' ', _orderers.Select(one =>
@@ -182,7 +211,7 @@ internal sealed class OrdersRun
         long written = Correct.Sum(orderer => orderer.Written) - before;
         if (written > Correct.Count() * ((SilenceMs / RefreshMs) + 1 ?? 0))
         {
-            Ledger.Fail("idle-silence", $"The orderers of an idle topic have written {written} records.");
+            Ledger.Fail("idle-silence", $"The orderers of an idle topic have written {written} records. {Describe()}");
         }
     }
 
@@ -258,6 +287,12 @@ internal sealed class OrdersRun
             Topic.Purge();
         }
 
+        if (Ledger.HasSplitLocks)
+        {
+            HasSplitLocks = true;
+            _faultsEndMs = NowMs;
+        }
+
         if (_replaces && _keys.Count < 10 && IsDue(4))
         {
             Wanted = NewCharter(Ledger.Charter.Orderers);
@@ -325,9 +360,11 @@ internal sealed class OrdersRun
         }
 
         _faulty.Add(key.PublicKey);
-        Vices shared = (Vices)(Random.Next(256) & Random.Next(256)) | (Random.Next(4) == 0 ? Vices.FallsSilent : Vices.None);
+
+        // One vice often hides another, so many keys have only one.
+        Vices shared = (Vices)(Random.Next(2) == 0 ? 1 << Random.Next(8) : Random.Next(256) & Random.Next(256));
         _orderers.Add(new FaultyOrderer(this, key, shared));
-        _orderers.Add(new FaultyOrderer(this, key, shared | (Vices)(Random.Next(256) & Random.Next(256))));
+        _orderers.Add(new FaultyOrderer(this, key, shared | (Vices)(Random.Next(256) & Random.Next(256) & Random.Next(256))));
         return key.PublicKey;
     }
 }

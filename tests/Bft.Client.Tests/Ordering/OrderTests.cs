@@ -1,0 +1,261 @@
+using Bft.Configuration;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
+using Bft.Protocol.Receipts;
+
+namespace Bft.Client.Tests;
+
+/// <summary>Ordered topics on real witnesses, with the orderers in this process.</summary>
+public sealed class OrderTests : DirectoryCluster
+{
+    private const string Bids = "acme/bids";
+
+    private static readonly SubscriptionOptions InOrder = new() { Ordered = true, UntilEnd = true };
+
+    private readonly Dictionary<string, BftClient> _orderers = new(StringComparer.Ordinal);
+
+    private BftClient Listed => field ??= Cluster.Connect("listed");
+
+    [Fact]
+    public async Task O7_readers_cursors_and_publishers_agree_on_each_position()
+    {
+        await using Running running = await BeginAsync("a@acme", "b@acme", "c@globex", "d@globex");
+        BftClient[] publishers = [Listed, await AddAsync("bob@globex")];
+        (OrderPosition Position, string Text)[] placed =
+            [.. (await Task.WhenAll(publishers.Select((client, index) => PlaceAsync(client, $"p{index}", 12)))).SelectMany(all => all).Order()];
+        string[] texts = [.. placed.Select(one => one.Text)];
+
+        Assert.Equal(Enumerable.Range(0, 24).Select(batch => new OrderPosition(batch)), placed.Select(one => one.Position));
+        Assert.Equal(texts, await ReadAsync(Listed, Bids, InOrder));
+        Assert.Equal(texts, await ReadAsync(publishers[1], Bids, InOrder with { QueueBytesMax = 1 }));
+        Assert.Equal(texts[17..], await ReadAsync(Listed, Bids, InOrder with { StartAtPosition = new OrderPosition(17) }));
+        Assert.Equal(texts.Where(text => text[1] == '1'), await ReadAsync(Listed, Bids, InOrder with { Subjects = ["p1"] }));
+        Assert.Empty(await ReadAsync(Listed, Bids, InOrder with { From = StartFrom.Latest }));
+
+        SubscriptionOptions saved = InOrder with { CursorName = "ledger" };
+        await using (Subscription first = await Listed.SubscribeAsync(Bids, saved, Token))
+        {
+            await foreach (Delivery delivery in first.Take(5))
+            {
+                await first.CommitAsync(delivery, Token);
+            }
+        }
+
+        Topic topic = new(Bids);
+        Assert.Equal(19, (await Listed.GetStreamsAsync(topic, Listed.Cursors.Read(topic, "ledger"), Token)).Sum(stream => stream.Messages));
+        Assert.Equal(texts[5..], await ReadAsync(Listed, Bids, saved));
+        await Listed.Cursors.ResetAsync(topic, saved with { StartAtPosition = new OrderPosition(22) }, Token);
+        Assert.Equal(texts[22..], await ReadAsync(Listed, Bids, saved));
+        await Assert.ThrowsAsync<OrderException>(() => ReadAsync(Listed, Bids, saved with { Ordered = false }));
+    }
+
+    [Fact]
+    public async Task O9_O10_another_organisation_must_approve_new_orderers_and_proofs_span_the_change()
+    {
+        await using Running running = await BeginAsync("a@acme", "c@globex");
+        await PlaceAsync(Listed, "before", 2);
+        running.Start(_orderers["e@globex"] = await AddAsync("e@globex"));
+        await SetOrderersAsync("e@globex");
+        OrderStatus status = null!;
+        await UntilAsync(async () => (status = await _orderers["c@globex"].Orders.GetStatusAsync(Bids, Token)).Orderers[0].HasApproved);
+
+        Assert.Equal([_orderers["e@globex"].Identity], status.NextOrderers);
+        Assert.False(status.Orderers[1].HasApproved);
+        await _orderers["c@globex"].Orders.ApproveAsync(Bids, status, Token);
+        await UntilAsync(async () => (await Listed.Orders.GetStatusAsync(Bids, Token)).NextOrderers is []);
+        await ChangeAsync(edit => edit.DropFormerOrderers(Bids));
+        await PlaceAsync(Listed, "after", 1);
+
+        using MemoryStream file = new();
+        await new TopicExport(Listed).WriteAsync(Bids, file, new() { Ordered = true }, Token);
+        ExportReader reader = new(new MemoryStream(file.ToArray()), Listed.Cluster.Committee);
+        ReceiptVerifier verifier = new(Listed.Cluster.Committee, Crypto.Ed25519.Instance);
+        List<(string, long, int)> proven = [];
+        while (reader.ReadNext() is { } batch)
+        {
+            Assert.True(verifier.TryVerify(batch.ToReceipt().Encode(), out VerifiedReceipt? receipt, out _));
+            proven.Add((batch[0].GetText(), receipt.OrderPosition!.Value.Batch, receipt.Order!.Replacements));
+        }
+
+        Assert.Equal([("before 0", 0, 0), ("before 1", 1, 0), ("after 0", 2, 1)], proven);
+        Assert.True(reader is { Problems: [], Completeness.IsWhole: true, Order: { FirstBatch: 0, LastBatch: 2, MissingBatches: 0 } });
+        Assert.Equal(Listed.Cluster.OrderOf(new Topic(Bids)), reader.Order.Order.Id);
+        Assert.False(Acme.Cluster.MayPublish(CutReader.TopicOf(new Topic(Bids)), _orderers["c@globex"].Identity));
+    }
+
+    [Fact]
+    public async Task O10_an_export_may_neither_swap_batches_nor_drop_one_in_silence()
+    {
+        await using Running running = await BeginAsync("a@acme");
+        await PlaceAsync(Listed, "one", 1);
+        await PlaceAsync(await AddAsync("bob@globex"), "two", 1);
+        await PlaceAsync(await AddAsync("carol@globex"), "three", 1);
+
+        Assert.Empty(await ProblemsOfAsync(0, 1, 2));
+        Assert.Empty(await ProblemsOfAsync(1, 2));
+        Assert.Equal(ExportProblemKind.Gap, Assert.Single(await ProblemsOfAsync(0, 2)).Kind);
+        Assert.NotEmpty(await ProblemsOfAsync(1, 0, 2));
+
+        async Task<IReadOnlyList<ExportProblem>> ProblemsOfAsync(params int[] positions)
+        {
+            using MemoryStream file = new();
+            ExportWriter writer = new(file, Listed.Cluster.Committee.Cluster, new Topic(Bids));
+            foreach (int position in positions)
+            {
+                await using Subscription one = await Listed.SubscribeAsync(Bids, InOrder with { StartAtPosition = new(position) }, Token);
+                await foreach (DeliveredBatch batch in one.ReadBatchesAsync(Token).Take(1))
+                {
+                    writer.Write(batch);
+                }
+            }
+
+            writer.Complete();
+            ExportReader reader = new(new MemoryStream(file.ToArray()), Listed.Cluster.Committee);
+            while (reader.ReadNext() is not null)
+            {
+            }
+
+            return reader.Problems;
+        }
+    }
+
+    [Fact]
+    public async Task O8_positions_go_on_after_a_purge_a_restart_and_a_malformed_record()
+    {
+        await using Running running = await BeginAsync("a@acme");
+        BftClient orderer = _orderers["a@acme"];
+        await PlaceAsync(Listed, "old", 3);
+        await ChangeAsync(edit => edit.PurgeTopic(Bids));
+        await running.DisposeAsync();
+        await using Running again = new(Token);
+        OrdererService service = again.Start(orderer);
+
+        Assert.Equal(new OrderPosition(3), (await PlaceAsync(Listed, "new", 1))[0].Position);
+        await PublishAsync(orderer, CutReader.TopicOf(new Topic(Bids)).Name, "junk");
+        await UntilAsync(() => Task.FromResult(NoticesOf<OrdererNotice>(orderer).Any(one => one.Description.Contains("malformed", StringComparison.Ordinal))));
+        Assert.Equal(1, service.IgnoredRecords);
+        List<SlotsSkipped> gaps = [];
+        Assert.Equal(["new 0"], await ReadAsync(Listed, Bids, InOrder with { OnSkipped = gaps.Add }));
+        Assert.Equal((0UL, 3UL, true), (Assert.Single(gaps).First.Value, gaps[0].Floor.Value, gaps[0].IsOfOrder));
+        await Assert.ThrowsAsync<OrdererInUseException>(() => new OrdererService(orderer).RunAsync(Token));
+    }
+
+    [Fact]
+    public async Task O1_the_records_follow_their_topic_and_a_removal_ends_the_order()
+    {
+        await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.SetOrderers(Bids, ["listed"])));
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Bids, ["listed"], []) { RetainAge = TimeSpan.FromDays(1), RetainBytes = 9999 }));
+        await Assert.ThrowsAsync<OrderException>(() => Listed.Orders.GetStatusAsync(Bids, Token));
+        BftClient orderer = await AddAsync("orderer@acme");
+        await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.SetOrderers(Bids)));
+        await AddAsync("orderer@globex");
+        await Acme.Directory.RefreshAsync(Token);
+        await ChangeAsync(edit => edit.SetOrderers(Bids));
+
+        Topic topic = new(Bids);
+        Topic records = CutReader.TopicOf(topic);
+        TopicPolicy policy = Acme.Cluster.PolicyFor(records)!;
+        Assert.Equal((TimeSpan.FromMinutes(1441), null), (policy.RetainAge, policy.RetainBytes));
+        Assert.True(Acme.Cluster.MayRead(topic, orderer.Identity) && Acme.Cluster.MayRead(records, Listed.Identity));
+        Assert.False(Acme.Cluster.MayPublish(records, Listed.Identity) || Acme.Cluster.MayRead(records, Globex.Identity));
+        await Assert.ThrowsAsync<DirectoryException>(() => Globex.Directory.ChangeAsync(edit => edit.PurgeTopic(records.Name), Token));
+        await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(records.Name, ["*"], ["*"]))));
+
+        await ChangeAsync(edit => edit.RemoveTopic(Bids));
+        await OpenAsync(Bids);
+        Assert.Null(Acme.Cluster.OrderOf(topic));
+        Assert.False(Acme.Cluster.HasPolicyFor(records));
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task O6_without_a_quorum_readers_wait_and_say_why_and_all_else_goes_on()
+    {
+        await using Running running = await BeginAsync(["a@acme", "b@acme", "c@globex", "d@globex"], runningCount: 2);
+        BftClient reader = await AddAsync("bob@globex");
+        await PublishAsync(Listed, Bids, "waits");
+        Task<string[]> ordered = ReadAsync(reader, Bids, InOrder);
+
+        Assert.Equal(["waits"], await ReadAsync(reader, Bids));
+        await UntilAsync(() => Task.FromResult(NoticesOf<OrderStalled>(reader).Any()));
+        Assert.Contains("c@globex, d@globex", NoticesOf<OrderStalled>(reader).First().Reason, StringComparison.Ordinal);
+        Assert.False(ordered.IsCompleted);
+        running.Start(_orderers["d@globex"]);
+        Assert.Equal(["waits"], await ordered);
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task O2_batches_that_retention_has_deleted_before_the_order_began_keep_their_positions()
+    {
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Bids, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(1) }));
+        await PublishAsync(await AddAsync("bob@globex"), Bids, "gone", "gone too");
+        await UntilAsync(async () => await ReadAsync(Listed, Bids) is []);
+        await using Running running = await BeginAsync("a@acme");
+
+        Assert.Empty(await ReadAsync(Listed, Bids, InOrder));
+        Assert.Equal(new OrderPosition(2), (await PlaceAsync(Listed, "new", 1))[0].Position);
+    }
+
+    private Task<Running> BeginAsync(params string[] orderers) => BeginAsync(orderers, orderers.Length);
+
+    private async Task<Running> BeginAsync(string[] orderers, int runningCount)
+    {
+        await OpenAsync(Bids);
+        foreach (string name in orderers)
+        {
+            _orderers[name] = await AddAsync(name);
+        }
+
+        await SetOrderersAsync(orderers);
+        Running running = new(Token);
+        foreach (string name in orderers.Take(runningCount))
+        {
+            running.Start(_orderers[name]);
+        }
+
+        return running;
+    }
+
+    private async Task SetOrderersAsync(params string[] orderers)
+    {
+        await Acme.Directory.RefreshAsync(Token);
+        await ChangeAsync(edit => edit.SetOrderers(Bids, orderers));
+        await Task.WhenAll(_orderers.Values.Select(client => client.Directory.RefreshAsync(Token)));
+    }
+
+    private async Task<List<(OrderPosition Position, string Text)>> PlaceAsync(BftClient client, string name, int count)
+    {
+        await using OrderWatch order = await client.Orders.WatchAsync(Bids, Token);
+        await using Publisher publisher = await client.OpenPublisherAsync(Bids, null, Token);
+        List<(OrderPosition, string)> placed = [];
+        for (int number = 0; number < count; number++)
+        {
+            string text = $"{name} {number}";
+            Message message = new(System.Text.Encoding.UTF8.GetBytes(text)) { Subject = name };
+            placed.Add((await order.WaitAsync(await publisher.PublishAsync(message, Token), Token), text));
+        }
+
+        return placed;
+    }
+
+    private sealed class Running(CancellationToken cancellationToken) : IAsyncDisposable
+    {
+        private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        private readonly List<Task> _tasks = [];
+
+        public OrdererService Start(BftClient client)
+        {
+            OrdererService service = new(client) { Pause = TimeSpan.Zero };
+            _tasks.Add(service.RunAsync(_stop.Token));
+            return service;
+        }
+
+        public async ValueTask DisposeAsync()
+        {
+            await _stop.CancelAsync();
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(_tasks));
+        }
+    }
+}

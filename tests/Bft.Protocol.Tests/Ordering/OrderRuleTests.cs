@@ -1,0 +1,135 @@
+using Bft.Crypto;
+using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
+using Bft.Protocol.Verification;
+
+namespace Bft.Protocol.Tests;
+
+/// <summary>What the simulator's profile `orders` does not reach: stolen keys, restores, and the largest values.</summary>
+public sealed class OrderRuleTests
+{
+    private static readonly Ed25519Signer[] Keys =
+        [.. Enumerable.Range(1, 17).Select(number => new Ed25519Signer([(byte)number, .. new byte[Ed25519Signer.SeedLength - 1]]))];
+
+    private static readonly Topic Bids = new("bids");
+    private static readonly CharterChain First = new(OrderGenesis.Sign(default, Bids, CharterOf(1, 0, 4), Keys[16]), Ed25519.Instance);
+
+    [Fact]
+    public void O9_replaced_orderers_make_no_later_cut_final_even_with_all_their_keys()
+    {
+        (CharterChain second, Frontier frontier) = Replace(First, new Frontier(First.Genesis.Id), CharterOf(2, 4, 4));
+        Cut next = frontier.Extend([RunOf(1, 1)], 0, null).Cut!;
+
+        Assert.False(second.IsFinal(Sign(First, next)));
+        Assert.True(second.IsFinal(Sign(second, next)));
+        Assert.False(second.IsFinal(Sign(second, next with { Height = 1 })));
+    }
+
+    [Fact]
+    public void O7_two_final_cuts_that_do_not_belong_together_are_a_fork()
+    {
+        Frontier empty = new(First.Genesis.Id);
+        Cut one = empty.Extend([RunOf(1, 1)], 0, null).Cut!;
+        Frontier other = empty.Extend([RunOf(2, 1)], 0, null);
+
+        foreach (Cut contradiction in (Cut[])[other.Cut!, other.Extend([RunOf(1, 1)], 0, null).Cut!])
+        {
+            CutFinder finder = new(First);
+            Assert.True(finder.TryAdd(default, new OrderRecord(First.Genesis.Id) { Final = Sign(First, one) }));
+            Assert.Null(finder.ForkHeight);
+            finder.TryAdd(default, new OrderRecord(First.Genesis.Id) { Final = Sign(First, contradiction) });
+            Assert.Equal(1, finder.ForkHeight);
+        }
+    }
+
+    [Theory]
+    [InlineData(0UL, false)]
+    [InlineData(7UL, true)]
+    public void O2_O4_an_opening_may_have_unseen_slots_only_of_a_closed_stream(ulong closedUpTo, bool accepts)
+    {
+        Orderer orderer = new(First, Keys[1], [], closedUpTo);
+        OrderRecord opening = new(First.Genesis.Id) { Proposal = orderer.Frontier.Extend([RunOf(7, 3)], 0, null).Cut };
+
+        Assert.Equal(0, orderer.OnRecords(Keys[0].PublicKey, default, [opening.Encode()]));
+        Assert.Equal(accepts, orderer.Step(0).Publish is [{ Accept: not null }]);
+    }
+
+    [Fact]
+    public void O2_a_long_deleted_history_takes_several_cuts()
+    {
+        OrderBacklog backlog = new();
+        Frontier frontier = new(First.Genesis.Id);
+        backlog.Add(RunOf(1, 1).Stream, new Sequence(Cut.SlotsMax + 5), Ancestor.None, frontier, 0);
+
+        frontier = frontier.Extend(backlog.NextRuns(frontier), 0, null);
+        Assert.Equal(Cut.SlotsMax, frontier.Cut!.End);
+        Assert.Equal(5, Assert.Single(backlog.NextRuns(frontier)).Count);
+        Assert.Null(OrderRecord.Parse(
+            new OrderRecord(First.Genesis.Id) { Proposal = frontier.Cut with { Runs = [RunOf(1, Cut.SlotsMax + 1)] } }.Encode(), First.Genesis));
+    }
+
+    [Fact]
+    public void O8_a_snapshot_of_many_streams_comes_in_parts()
+    {
+        OrderLog log = new(First);
+        for (int first = 1; first < 1500; first += 500)
+        {
+            Cut cut = log.NextCut([.. Enumerable.Range(first, 500).Select(stream => RunOf(stream, 2))], 0, null);
+            Assert.True(log.TryAdd(default, new OrderRecord(First.Genesis.Id) { Final = Sign(First, cut) }));
+        }
+
+        OrderLog behind = new(First);
+        OrderRecord[] parts = [.. log.Snapshot().Select(part => OrderRecord.Parse(part.Encode(), First.Genesis)!)];
+        Assert.All(parts.Skip(1).Concat(parts.SkipLast(1)), part => Assert.True(behind.TryAdd(default, part) && !behind.IsCurrent));
+        Assert.True(behind.TryAdd(default, parts[^1]) && behind.IsCurrent);
+        Assert.Equal(log.Frontier.Streams, behind.Frontier.Streams);
+    }
+
+    [Fact]
+    public void O1_the_largest_record_fits_into_its_limit()
+    {
+        OrderVotes votes = new(default, [.. Enumerable.Range(0, Charter.OrderersMax).Select(index => new OrdererSignature(index, default))]);
+        Frontier empty = new(First.Genesis.Id);
+        VotedCut full = new(empty.Extend([.. Enumerable.Range(1, Cut.RunsMax).Select(stream => RunOf(stream, 1))], 0, null).Cut!, votes);
+        VotedCut last = new(empty.Extend([], 0, new Replacement(CharterOf(1, 0, Charter.OrderersMax), votes)).Cut!, votes);
+        OrderRecord record = new(First.Genesis.Id)
+        {
+            Replacements = [.. Enumerable.Repeat(last, CharterChain.ReplacementsMax)],
+            Final = full,
+            Proposal = full.Cut,
+            Accept = votes,
+            Opening = votes,
+            Commit = full,
+            Approvals = votes,
+        };
+
+        Assert.InRange(record.Encode().Length, 0, OrderRecord.LengthMax);
+    }
+
+    [Theory]
+    [InlineData("7", 7, 0)]
+    [InlineData("9007199254740991:4", OrderPosition.BatchMax, 4)]
+    [InlineData("9007199254740992", -1, 0)]
+    [InlineData("1:2:3", -1, 0)]
+    [InlineData("-1", -1, 0)]
+    [InlineData("1:", -1, 0)]
+    public void A_position_is_a_batch_and_perhaps_a_message(string text, long batch, int index) =>
+        Assert.Equal(batch < 0 ? null : new OrderPosition(batch, index), OrderPosition.TryParse(text, out OrderPosition read) ? read : (OrderPosition?)null);
+
+    private static Charter CharterOf(long serial, int first, int count) => new(serial, [.. Keys.Skip(first).Take(count).Select(key => key.PublicKey)]);
+
+    private static SlotRun RunOf(int stream, ulong end) =>
+        new(new StreamHeader(default, default, Bids, new Incarnation((ulong)stream, 0)), Sequence.Zero, new Sequence(end));
+
+    private static OrderVotes SignAll(CharterChain chain, OrderVote vote) => new OrderVotes(vote, [])
+        .With(Keys.Where(key => chain.Charter.IndexOf(key.PublicKey) >= 0).Select(key => chain.Sign(vote, key).Signatures[0]));
+
+    private static VotedCut Sign(CharterChain chain, Cut cut) =>
+        new(cut, SignAll(chain, new OrderVote(OrderVoteKind.Commit, chain.Number, 0, cut.Height, cut.Digest)));
+
+    private static (CharterChain Chain, Frontier Frontier) Replace(CharterChain chain, Frontier frontier, Charter next)
+    {
+        Frontier after = frontier.Extend([], 0, new Replacement(next, SignAll(chain, chain.ApprovalOf(next)!.Value)));
+        return (chain.With(Sign(chain, after.Cut!)), after);
+    }
+}
