@@ -3,6 +3,7 @@ import type { Chain } from './chain.js';
 import type { Witness } from './cluster.js';
 import { check } from './errors.js';
 import type { Message } from './message.js';
+import type { Order } from './order.js';
 import { normalKey } from './settings.js';
 import type { Statement } from './statement.js';
 
@@ -23,11 +24,20 @@ export interface Batch {
   /** Those who signed the certificate. */
   witnesses: Witness[];
   messages: Message[];
+  /** The order in which the proof places the batch, if it has one. Feeds have none. */
+  order?: Order;
+  /** The number of batches before this one in that order. A message's place is this, and then its own `position`. */
+  orderPosition?: number;
 }
 
 export interface Expectations {
   /** The public keys whose messages you want. The default is any key that the witnesses have let publish. */
   publishers?: readonly string[];
+}
+
+export interface FileExpectations extends Expectations {
+  /** The id of the order in which every batch must be. The default is no order, or any of the topic's owner. */
+  order?: string;
 }
 
 /** A batch of a publisher that is not expected comes without its messages. */

@@ -4,6 +4,9 @@ import { check } from './errors.js';
 import { digestOf } from './merkle.js';
 import { type Limits, readSettings, type Settings } from './settings.js';
 
+/** These topics of a client or group belong to the organisation in their name, whatever the patterns say. */
+const builtInTopic = /^(?:inbox|reply|group|dead|gateway|gateway-status|\$bft\/parked)\/.*@([^@]*)$/s;
+
 export interface Witness {
   index: number;
   key: string;
@@ -45,6 +48,19 @@ export class Cluster {
   /** The name that your cluster.yaml gives a key. Clients of the directory have none there. */
   nameOf(key: string): string | undefined {
     return this.settings.clientNames.get(key);
+  }
+
+  /** The admins' keys of the organisation that owns a topic, according to your cluster.yaml. */
+  adminsOf(topic: string): string[] {
+    const { organisations } = this.settings;
+    const ordered = /^\$bft\/order\/(.+)$/s.exec(topic)?.[1];
+    if (ordered !== undefined) return this.adminsOf(ordered);
+    if (topic === '$bft/directory' || (topic === 'keys' && organisations.length > 1)) return [];
+    const named = builtInTopic.exec(topic)?.[1];
+    const covers = (pattern: string) =>
+      pattern.endsWith('*') ? topic.startsWith(pattern.slice(0, -1)) : topic === pattern;
+    const owner = organisations.find(it => it.name === named) ?? organisations.find(it => it.topics.some(covers));
+    return [...owner?.admins ?? []];
   }
 
   /** An entry of cluster.yaml describes a member only if it has a key that this member has had. */

@@ -1,4 +1,4 @@
-import { type Batch, type BatchEvent, batchEvent, type Expectations, publisherFilter } from './batch.js';
+import { type Batch, type BatchEvent, batchEvent, type FileExpectations, publisherFilter } from './batch.js';
 import type { Chain } from './chain.js';
 import type { Cluster, Witness } from './cluster.js';
 import {
@@ -6,6 +6,8 @@ import {
 } from './completeness.js';
 import { check } from './errors.js';
 import { Input, type Source } from './input.js';
+import { type Order, orderCheck, type OrderProof, positionIn, readOrderProof } from './order.js';
+import type { Reader } from './reader.js';
 import { RecordReader, type VerifiedRecord } from './records.js';
 import type { Round } from './round.js';
 import { type Incarnation, isBelow, type Link, slotName, type Statement } from './statement.js';
@@ -36,6 +38,14 @@ export interface Completeness {
   appendOnly: AppendOnly | undefined;
 }
 
+/** The order of an export's batches, with its latest orderers. */
+export interface ExportedOrder extends Order {
+  firstBatch: number;
+  lastBatch: number;
+  /** The positions between those that the file lacks. Only a file with heads can lack any. */
+  missingBatches: number;
+}
+
 export interface ExportReport {
   /** Nobody has signed this if the file has neither batches nor heads. */
   topic: string;
@@ -51,22 +61,28 @@ export interface ExportReport {
   outsideLinks: { stream: string; target: string; sequence: bigint }[];
   /** Without it, whole streams and the first and last batches of each can have been left out. */
   completeness: Completeness | undefined;
+  /** Without it, the file proves no order between streams that are not linked. */
+  order: ExportedOrder | undefined;
 }
 
 export type ExportEvent = BatchEvent | { kind: 'end'; report: ExportReport };
 
 /** Verifies an export as it arrives. Each batch is certified, but only the event `end` says that the file is valid. */
 export async function* readExport(
-  cluster: Cluster, source: Source, options: Expectations = {},
+  cluster: Cluster, source: Source, options: FileExpectations = {},
 ): AsyncGenerator<ExportEvent, void> {
   const isExpected = publisherFilter(options);
+  const checkOrder = orderCheck(cluster, options.order);
   const input = new Input(source);
   try {
     const records = await RecordReader.open(cluster, cluster.chain, input);
     const audit = new Audit();
     for (let record = await records.next(); record.kind !== 'end'; record = await records.next()) {
-      audit.add(record);
-      if (record.kind === 'batch') yield batchEvent(record.batch, isExpected);
+      if (record.kind === 'order') await audit.addCut(cluster, records.topic, record.reader);
+      else audit.add(record);
+      if (record.kind !== 'batch') continue;
+      checkOrder(records.topic, record.batch.order);
+      yield batchEvent(record.batch, isExpected);
     }
     check(await input.atEnd(), 'malformed', 'The export has data after its end.');
     yield { kind: 'end', report: audit.finish(records.topic, records.chain) };
@@ -102,10 +118,13 @@ class Audit {
   private deletedBy = 0;
   private batches = 0;
   private closingRound: Round | undefined;
+  private proof: OrderProof | undefined;
+  private positions: { firstBatch: number; lastBatch: number } | undefined;
 
   add(record: VerifiedRecord): void {
     if (record.kind === 'batch') {
       this.addBatch(record.batch, record.statement);
+      if (this.proof) this.place(this.proof, record.batch, record.statement);
     } else if (record.kind === 'round') {
       this.addRound(record.round);
     } else if (record.kind === 'contents') {
@@ -118,6 +137,30 @@ class Audit {
       check(record.first === 0n && this.targets.has(slot), 'malformed', 'The export omits what no link names.');
       this.omitted.add(slot);
     }
+  }
+
+  async addCut(cluster: Cluster, topic: string, reader: Reader): Promise<void> {
+    check(this.proof || this.batches === 0, 'order', 'The export has batches before the first proof of its order.');
+    const proof = await readOrderProof(cluster, topic, reader, this.proof);
+    reader.end();
+    if (this.proof) {
+      const { height, digest, end } = this.proof.cut;
+      const { cut } = proof;
+      const follows = cut.height === height + 1n
+        ? cut.previous === digest && cut.first === end
+        : cut.height > height && cut.first >= end;
+      check(follows, 'order', 'A cut of the order does not follow the one before it.');
+    }
+    this.proof = proof;
+  }
+
+  private place(proof: OrderProof, batch: Batch, statement: Statement): void {
+    const position = positionIn(proof, statement);
+    check(position > (this.positions?.lastBatch ?? -1), 'order',
+      `The export has ${slotName(batch.stream, batch.sequence)} later than the order has it.`);
+    this.positions = { firstBatch: this.positions?.firstBatch ?? position, lastBatch: position };
+    batch.order = proof.order;
+    batch.orderPosition = position;
   }
 
   private addRound(round: Round): void {
@@ -173,7 +216,16 @@ class Audit {
       epochs: [...this.epochs].sort((a, b) => a - b),
       outsideLinks: this.checkLinks(chain),
       completeness: this.closingRound && this.completeness(chain, this.closingRound),
+      order: this.checkPositions(),
     };
+  }
+
+  private checkPositions(): ExportedOrder | undefined {
+    if (!this.proof || !this.positions) return undefined;
+    const missingBatches = this.positions.lastBatch - this.positions.firstBatch + 1 - this.batches;
+    check(missingBatches === 0 || this.closingRound, 'gap',
+      'The export lacks batches within its order, and has no heads.');
+    return { ...this.proof.order, ...this.positions, missingBatches };
   }
 
   private checkLinks(chain: Chain): ExportReport['outsideLinks'] {

@@ -43,6 +43,7 @@ export class Feed {
 
   *add(record: VerifiedRecord): Generator<FeedEvent, void> {
     check(!['contents', 'omitted', 'end'].includes(record.kind), 'malformed', 'The feed has the end of an export.');
+    check(record.kind !== 'order', 'malformed', 'The feed has a proof of an order, which only exports have.');
     yield* this.reportRestores();
     if (record.kind === 'batch') yield* this.addBatch(record.batch, record.statement);
     // A thief of retired keys could declare everything deleted or complete, so only the latest committee counts.

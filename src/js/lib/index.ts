@@ -1,12 +1,13 @@
-export type { Batch, BatchEvent, Expectations } from './batch.js';
+export type { Batch, BatchEvent, Expectations, FileExpectations } from './batch.js';
 export { textOf } from './bytes.js';
 export { Cluster, type Witness } from './cluster.js';
 export type { AppendOnly, Slots } from './completeness.js';
 export { BftError, type ErrorCode } from './errors.js';
-export { type Completeness, type ExportEvent, type ExportReport, readExport } from './export.js';
+export { type Completeness, type ExportedOrder, type ExportEvent, type ExportReport, readExport } from './export.js';
 export { HttpError } from './http.js';
 export type { Source } from './input.js';
 export type { Header, Message, OpaqueMessage, PlainMessage, UnreadableMessage } from './message.js';
+export type { Order } from './order.js';
 export { publish, type Published, type PublishOptions } from './publish.js';
 export { readReceipts, type Receipt, type Timestamp, verifyReceipt } from './receipt.js';
 export { isExport } from './records.js';

@@ -1,4 +1,4 @@
-import { type Batch, type Expectations, makeBatch, publisherFilter } from './batch.js';
+import { type Batch, type FileExpectations, makeBatch, publisherFilter } from './batch.js';
 import { type Chunk, decodeChunks, readTable } from './body.js';
 import { hex } from './bytes.js';
 import { verifyRange } from './certificate.js';
@@ -10,6 +10,7 @@ import { entryBytes, type Head, readEntry, readHead } from './head.js';
 import { Input, type Source } from './input.js';
 import { rootOfPath } from './merkle.js';
 import type { Message } from './message.js';
+import { orderCheck, positionIn, readOrderProof } from './order.js';
 import { Reader } from './reader.js';
 import type { Statement } from './statement.js';
 
@@ -35,7 +36,9 @@ export interface Receipt extends Batch {
 }
 
 /** Verifies exactly one receipt. */
-export async function verifyReceipt(cluster: Cluster, source: Source, options: Expectations = {}): Promise<Receipt> {
+export async function verifyReceipt(
+  cluster: Cluster, source: Source, options: FileExpectations = {},
+): Promise<Receipt> {
   let only: Receipt | undefined;
   for await (const receipt of readReceipts(cluster, source, options)) {
     check(!only, 'unexpected', 'There are several receipts. Use readReceipts for such a file.');
@@ -46,9 +49,10 @@ export async function verifyReceipt(cluster: Cluster, source: Source, options: E
 
 /** Verifies a file of one or more receipts. The file is valid only if the loop ends without an error. */
 export async function* readReceipts(
-  cluster: Cluster, source: Source, options: Expectations = {},
+  cluster: Cluster, source: Source, options: FileExpectations = {},
 ): AsyncGenerator<Receipt, void> {
   const isExpected = publisherFilter(options);
+  const checkOrder = orderCheck(cluster, options.order);
   const input = new Input(source);
   const seen = new SeenMessages();
   let chain = cluster.chain;
@@ -59,6 +63,7 @@ export async function* readReceipts(
       const read = await readReceipt(cluster, chain, await input.take(length));
       const { receipt } = read;
       check(isExpected(receipt.publisher), 'unexpected', `The publisher ${receipt.publisher} is not an expected one.`);
+      checkOrder(receipt.topic, receipt.order);
       seen.add(receipt);
       chain = read.chain;
       yield receipt;
@@ -89,7 +94,7 @@ class SeenMessages {
 async function readReceipt(cluster: Cluster, known: Chain, bytes: Uint8Array) {
   const reader = new Reader(bytes, 'A receipt');
   const version = reader.u8();
-  check(version >= 1 && version <= 3, 'unsupported', 'This is not a receipt of a known version.');
+  check(version >= 1 && version <= 4, 'unsupported', 'This is not a receipt of a known version.');
   const own = reader.bytes(version === 1 ? 0 : reader.u32());
   reader.require(version !== 2 || own.length > 0, 'its chain is empty');
   const chain = await known.extend(own);
@@ -102,7 +107,14 @@ async function readReceipt(cluster: Cluster, known: Chain, bytes: Uint8Array) {
   const range = await verifyRange(cluster, chain, certificate, [signed, ...above]);
   const statement = range.statements[0]!;
   const batch = makeBatch(chain, range, statement, await readMessages(cluster, reader, statement));
-  const timestamp = version === 3 ? await readTimestamp(cluster, chain, reader, batch) : undefined;
+  const headCount = version >= 3 ? reader.u8() : 0;
+  const isDated = version === 3 || headCount > 0;
+  const timestamp = isDated ? await readTimestamp(cluster, chain, reader, batch, headCount) : undefined;
+  if (version === 4) {
+    const proof = await readOrderProof(cluster, batch.topic, reader);
+    batch.order = proof.order;
+    batch.orderPosition = positionIn(proof, statement);
+  }
   reader.end();
   const publisherSignatureIntact = await isSigned(statement.publisher, signed, signature);
   const restores = [...chain.restores];
@@ -143,9 +155,11 @@ async function readMessages(cluster: Cluster, reader: Reader, statement: Stateme
   return chosen;
 }
 
-async function readTimestamp(cluster: Cluster, chain: Chain, reader: Reader, batch: Batch): Promise<Timestamp> {
+async function readTimestamp(
+  cluster: Cluster, chain: Chain, reader: Reader, batch: Batch, headCount: number,
+): Promise<Timestamp> {
   const heads: Head[] = [];
-  for (let left = reader.u8(); left > 0; left--) {
+  for (let left = headCount; left > 0; left--) {
     const head = await readHead(cluster, chain, batch.topic, reader, heads.at(-1));
     const leaf = reader.bytes(entryBytes);
     const root = await rootOfPath(leaf, reader.u32(), head.streamCount, reader.path(pathMax));

@@ -9,16 +9,19 @@ import type { Cluster } from './cluster.js';
 import { check } from './errors.js';
 import { entryBytes, headBytesMax } from './head.js';
 import type { Input } from './input.js';
+import { orderProofBytesMax } from './order.js';
 import { Reader } from './reader.js';
 import { type Round, RoundReader } from './round.js';
 import { slotName, type Statement, statementBytesMax } from './statement.js';
 
-const kinds = ['proof', 'batch', 'contents', 'end', 'chain', 'omitted', 'entries', 'head', 'round'] as const;
+const kinds = ['proof', 'batch', 'contents', 'end', 'chain', 'omitted', 'entries', 'head', 'round', 'order'] as const;
 const keptStatementsMax = 262_144;
 
 export type VerifiedRecord =
   | { kind: 'batch'; batch: Batch; statement: Statement }
   | { kind: 'round'; round: Round }
+  /** It is not verified yet, because that takes the export's earlier proofs of the order. */
+  | { kind: 'order'; reader: Reader }
   | { kind: 'contents' | 'omitted'; stream: string; first: bigint; last: bigint }
   | { kind: 'proof' | 'chain' | 'entries' | 'head' | 'end' };
 
@@ -42,6 +45,7 @@ export class RecordReader {
       proof: 4 + certificateBytesMax + cluster.limits.windowSlots * (4 + statementBytesMax),
       batch: 48 + cluster.limits.batchBytesMax,
       contents: 48, end: 0, chain: chainBytesMax, omitted: 48, entries: 4096 * entryBytes, head: headBytesMax, round: 1,
+      order: orderProofBytesMax,
     };
   }
 
@@ -70,6 +74,8 @@ export class RecordReader {
         return this.readBatch(reader);
       case 'round':
         return { kind, round: this.rounds.finish(this.chain, content) };
+      case 'order':
+        return { kind, reader };
       case 'contents':
       case 'omitted':
         return { kind, stream: reader.id(), first: reader.u64(), last: reader.u64() };

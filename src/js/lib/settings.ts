@@ -20,6 +20,14 @@ export interface Settings {
   witnesses: WitnessEntry[];
   followers: WitnessEntry[];
   clientNames: Map<string, string>;
+  organisations: Organisation[];
+}
+
+interface Organisation {
+  name: string;
+  admins: string[];
+  /** Names of topics, and prefixes that end with a star. */
+  topics: string[];
 }
 
 interface WitnessEntry {
@@ -61,10 +69,14 @@ function mapping(value: unknown, what: string): Map<string, unknown> {
   return map;
 }
 
-function entries(value: unknown, what: string): Map<string, unknown>[] {
+function items(value: unknown, what: string): unknown[] {
   const list = value ?? [];
   expect(Array.isArray(list), `${what} must be a list`);
-  return list.map(item => mapping(item, `an entry of ${what}`));
+  return list;
+}
+
+function entries(value: unknown, what: string): Map<string, unknown>[] {
+  return items(value, what).map(item => mapping(item, `an entry of ${what}`));
 }
 
 function scalar(value: unknown, what: string): string {
@@ -124,6 +136,13 @@ function readWitness(entry: Map<string, unknown>, index: number): WitnessEntry {
   return { index, key: key(entry.get('key'), `the key of witness ${index}`), operator };
 }
 
+function readOrganisation(entry: Map<string, unknown>): Organisation {
+  const admins = items(entry.get('admins'), 'admins').map(item => key(item, "an admin's key"));
+  const topics = items(entry.get('topics'), "an organisation's topics");
+  expect(topics.every(topic => typeof topic === 'string'), "an organisation's topics must be texts");
+  return { name: scalar(entry.get('name'), "an organisation's name"), admins, topics };
+}
+
 export function readSettings(text: string): Settings {
   const file = mapping(parseYaml(text), 'the file');
   const name = scalar(file.get('cluster'), 'cluster');
@@ -135,6 +154,7 @@ export function readSettings(text: string): Settings {
     .map(entry => readWitness(entry, whole(entry.get('index'), "a follower's index")));
   const clientNames = new Map(entries(file.get('clients'), 'clients')
     .map(entry => [key(entry.get('key'), "a client's key"), scalar(entry.get('name'), "a client's name")]));
+  const organisations = entries(file.get('organisations'), 'organisations').map(readOrganisation);
   const nonce = key(file.get('nonce'), 'nonce');
-  return { name, nonce, limits: readLimits(file.get('limits')), witnesses, followers, clientNames };
+  return { name, nonce, limits: readLimits(file.get('limits')), witnesses, followers, clientNames, organisations };
 }

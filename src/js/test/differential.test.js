@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { Cluster } from 'bft-verifier';
 import { compareFixtures, compareHeads, compareMutations, compareScenarios } from './support/differential.js';
 import { packageRoot, readText } from './support/files.js';
+import * as orders from './support/orders.js';
 import { verify } from './support/read.js';
 import { first, other } from './support/relay.js';
 import { chain, Stream, Writer } from './support/signer.js';
@@ -15,6 +16,8 @@ test('both verifiers judge mutations of recorded proofs alike', async t => {
   await compareMutations(t, recorded.yaml, files, 2300);
 });
 
+test('both verifiers judge mutations of ordered proofs alike', t =>
+  compareMutations(t, orders.recorded.yaml, orders.recorded.files, 1000));
 test('both verifiers judge mutations of the fixtures alike', t => compareFixtures(t, 200));
 test('both verifiers judge signed scenarios alike', t => compareScenarios(t, 500));
 

@@ -89,6 +89,11 @@ export class LiveCluster {
     this.gateway = await this.#serve(/ready on/, 'gateway', '-i', 'bob', '--http', new URL(this.url).host, ...args);
   }
 
+  async startOrderer(name) {
+    await this.bft('client', 'add', name);
+    await this.#serve(/ready as/, 'order', 'run', '-i', name);
+  }
+
   stopGateway() {
     return end(this.gateway, 'SIGTERM');
   }

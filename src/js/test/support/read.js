@@ -10,9 +10,9 @@ export async function collect(events, isLast = () => false) {
 }
 
 /** Verifies an export or a file of receipts. */
-export async function verify(cluster, bytes) {
-  const events = isExport(bytes) ? await collect(readExport(cluster, bytes)) : undefined;
-  const batches = events ? events.flatMap(event => event.batch ?? []) : await collect(readReceipts(cluster, bytes));
+export async function verify(cluster, bytes, options) {
+  const events = isExport(bytes) ? await collect(readExport(cluster, bytes, options)) : undefined;
+  const batches = events?.flatMap(event => event.batch ?? []) ?? await collect(readReceipts(cluster, bytes, options));
   return { batches, messages: batches.flatMap(batch => batch.messages), report: events?.at(-1).report };
 }
 

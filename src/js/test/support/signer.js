@@ -10,9 +10,9 @@ export const u32 = value => u64(value).subarray(0, 4);
 export const u16 = value => u64(value).subarray(0, 2);
 export const sized = (number, bytes) => cat(number(Buffer.byteLength(bytes)), bytes);
 export const record = (kind, ...parts) => cat([kind], sized(u32, cat(...parts)));
-const tag = name => cat(name.padEnd(15, '\0'), [1]);
+export const tag = name => cat(name.padEnd(15, '\0'), [1]);
 const varint = value => value < 128 ? [value] : [value & 127 | 128, ...varint(value >> 7)];
-const zeros = Buffer.alloc(32);
+export const zeros = Buffer.alloc(32);
 
 const keys = new Map();
 export function keyOf(name) {
@@ -46,7 +46,8 @@ const witnessKey = (index, epoch, family = 'witness') => keyOf(`${epoch === 0 ? 
 /** A restore keeps the keys of the epoch before. */
 const keyEpoch = (epoch, restores) => restores?.includes(epoch) ? keyEpoch(epoch - 1, restores) : epoch;
 const indexes = [0, 1, 2, 3];
-const id = sha(tag('bft.genesis'), sized(u16, 'test'), sha('nonce'), [4], ...indexes.map(i => witnessKey(i, 0).bytes),
+export const id = sha(tag('bft.genesis'), sized(u16, 'test'), sha('nonce'),
+  [4], ...indexes.map(i => witnessKey(i, 0).bytes),
   ...[4 << 20, 2 << 20, 65536, 256 << 10, 16].map(u32), u64(32 << 20));
 
 export const yaml = `cluster: test
