@@ -1,7 +1,7 @@
 // Verifies a file, and says in plain words what it proves.
 import {
-  type Batch, type Cluster, type Completeness, type ExportReport, isExport, type Message, readExport, readReceipts,
-  textOf, type Witness,
+  type Batch, type Cluster, type Completeness, type ExportReport, isExport, type Message, type Order, readExport,
+  readReceipts, textOf, type Witness,
 } from '../lib/index.js';
 import { count, duration, firstOf, quoted, slots, time, witness } from './words.js';
 
@@ -48,13 +48,20 @@ export class Findings {
   private readonly sources = new Map<string, number>();
   private readonly signers = new Map<number, Witness>();
   private readonly epochs = new Set<number>();
+  private readonly orders = new Map<string, { topic: string; order: Order; first: number; last: number }>();
+  private unordered = 0;
   private opaque = 0;
   private repeats = 0;
 
-  private constructor(private readonly cluster: Cluster, private readonly onProgress: (messages: number) => void) {}
+  private constructor(
+    private readonly cluster: Cluster, private readonly expected: { order?: string },
+    private readonly onProgress: (messages: number) => void,
+  ) {}
 
-  static async of(cluster: Cluster, file: Blob, onProgress: (messages: number) => void): Promise<Findings> {
-    const findings = new Findings(cluster, onProgress);
+  static async of(
+    cluster: Cluster, file: Blob, order: string | undefined, onProgress: (messages: number) => void,
+  ): Promise<Findings> {
+    const findings = new Findings(cluster, { order }, onProgress);
     if (isExport(new Uint8Array(await file.slice(0, 8).arrayBuffer()))) await findings.readExport(file);
     else await findings.readReceipts(file);
     return findings;
@@ -72,15 +79,29 @@ export class Findings {
     this.sources.set(source, (this.sources.get(source) ?? 0) + batch.messages.length);
     for (const message of batch.messages.slice(0, messagesShownMax - this.shown.length)) {
       const subject = message.kind !== 'unreadable' && message.subject ? `, subject ${quoted(message.subject)}` : '';
-      const label = `From ${name === undefined ? batch.publisher : quoted(name)} in ${quoted(batch.topic)}: `
+      const place = batch.order ? `Position ${batch.orderPosition}:${message.position}. ` : '';
+      const label = `${place}From ${name === undefined ? batch.publisher : quoted(name)} in ${quoted(batch.topic)}: `
         + `stream ${batch.stream.slice(0, 8)}, batch ${batch.sequence}, message ${message.position}${subject}`;
       this.shown.push({ label, ...preview(message) });
     }
     this.addSigners(batch);
+    this.addPosition(batch);
     this.messages += batch.messages.length;
     this.opaque += batch.messages.filter(message => message.kind !== 'plain').length;
     if (batch.possibleRepeat) this.repeats += batch.messages.length;
     this.onProgress(this.messages);
+  }
+
+  private addPosition({ topic, order, orderPosition = 0, messages }: Batch): void {
+    if (!order) {
+      this.unordered += messages.length;
+      return;
+    }
+    const known = this.orders.get(order.id) ?? { topic, order, first: orderPosition, last: orderPosition };
+    if (order.replacements > known.order.replacements) known.order = order;
+    known.first = Math.min(known.first, orderPosition);
+    known.last = Math.max(known.last, orderPosition);
+    this.orders.set(order.id, known);
   }
 
   private async readReceipts(file: Blob): Promise<void> {
@@ -90,7 +111,7 @@ export class Findings {
     let latestEpoch = 0;
     let restores: number[] = [];
     let timestampEpoch = Infinity;
-    for await (const receipt of readReceipts(this.cluster, file)) {
+    for await (const receipt of readReceipts(this.cluster, file, this.expected)) {
       this.addBatch(receipt);
       latestEpoch = receipt.latestEpoch;
       restores = receipt.restores;
@@ -116,17 +137,18 @@ export class Findings {
     this.describeMessages();
     this.describeRestores(restores);
     this.describeTrust(latestEpoch, restores);
+    this.describeOrders();
   }
 
   private async readExport(file: Blob): Promise<void> {
-    for await (const event of readExport(this.cluster, file)) {
+    for await (const event of readExport(this.cluster, file, this.expected)) {
       if (event.kind === 'batch') this.addBatch(event.batch);
       if (event.kind === 'end') this.describeExport(event.report);
     }
   }
 
   private describeExport(report: ExportReport): void {
-    const { completeness, streams, outsideLinks } = report;
+    const { completeness, streams, outsideLinks, order } = report;
     this.title = `Valid export of ${count(this.messages, 'message')}`;
     if (streams.length > 0) {
       this.proven.push(`These batches are in their publishers' order and have no gaps: ${slots(streams)}.`);
@@ -145,12 +167,37 @@ export class Findings {
     if (outsideLinks.length > 0) {
       this.unproven.push(`The file lacks the batches that came before ${count(outsideLinks.length, 'stream')}.`);
     }
-    if (streams.length > 1) {
+    if (order?.missingBatches) {
+      this.unproven.push(`The file lacks ${count(order.missingBatches, 'batch', 'batches')} within its order.`);
+    }
+    if (streams.length > 1 && !order) {
       this.unproven.push('Different streams have no proven order, unless one continues the other.');
     }
     this.describeMessages();
     this.describeRestores(report.restores);
     this.describeTrust(report.latestEpoch, report.restores);
+    this.describeOrders();
+  }
+
+  private describeOrders(): void {
+    for (const { topic, order, first, last } of this.orders.values()) {
+      const positions = first === last ? `the batch ${first}` : `batches from ${first} to ${last}`;
+      this.proven.push(`The file has ${positions} in the order ${order.id} of the topic ${quoted(topic)}.`);
+      const names = order.orderers.map(key => {
+        const name = this.cluster.nameOf(key);
+        return name === undefined ? key : quoted(name);
+      });
+      const former = order.replacements === 0 ? ''
+        : ` The order has had ${count(order.replacements, 'replacement')}, and the same holds for its former orderers.`;
+      this.trust.push(`More than two thirds of the orderers must be honest: ${names.join(', ')}.${former}`);
+      this.trust.push(this.expected.order
+        ? `The order's id that you entered must be genuine. The key ${order.admin} has begun that order.`
+        : `The key ${order.admin}, an admin of the topic's owner, has begun the order. An owner can begin several, so `
+          + 'compare the id with the one that other readers use.');
+    }
+    if (this.orders.size > 0 && this.unordered > 0) {
+      this.unproven.push(`There is no position in an order for ${count(this.unordered, 'message')}.`);
+    }
   }
 
   private describeRestores(restores: number[]): void {

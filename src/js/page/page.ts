@@ -1,5 +1,6 @@
 import { reasonOf } from '../lib/errors.js';
 import { BftError, Cluster } from '../lib/index.js';
+import { normalKey } from '../lib/settings.js';
 import { Findings } from './findings.js';
 import { count, visible } from './words.js';
 
@@ -8,6 +9,7 @@ type Role = typeof roles[number];
 
 const byId = (id: string) => document.getElementById(id)!;
 const picker = byId('files') as HTMLInputElement;
+const expectedOrder = byId('order') as HTMLInputElement;
 const chosen = new Map<Role, File>();
 let running = new AbortController();
 
@@ -75,6 +77,8 @@ async function verify(files: File[]): Promise<void> {
   showVerdict('busy', 'Verifying…');
   try {
     await choose(files);
+    const order = expectedOrder.value.trim() || undefined;
+    if (order && !normalKey(order)) throw new Error("An order's id has 64 hex digits. `bft order status` shows it.");
     const [settings, proof, committee] = roles.map(role => chosen.get(role));
     if (settings) cluster = await Cluster.parse(await readSmall(settings), committee && await readSmall(committee));
     signal.throwIfAborted();
@@ -82,7 +86,7 @@ async function verify(files: File[]): Promise<void> {
       showVerdict('waiting', cluster ? 'Add a receipt or an export' : 'Add cluster.yaml');
       return;
     }
-    const findings = await Findings.of(cluster, proof, messages => {
+    const findings = await Findings.of(cluster, proof, order, messages => {
       signal.throwIfAborted();
       byId('details').textContent = `${count(messages, 'message')} so far`;
     });
@@ -99,8 +103,10 @@ async function verify(files: File[]): Promise<void> {
 byId('pick').addEventListener('click', () => picker.click());
 byId('clear').addEventListener('click', () => {
   chosen.clear();
+  expectedOrder.value = '';
   void verify([]);
 });
+expectedOrder.addEventListener('input', () => void verify([]));
 picker.addEventListener('change', () => {
   void verify([...picker.files ?? []]);
   picker.value = '';

@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 import { launch, openApplication } from './support/browser.js';
 import { packageRoot } from './support/files.js';
+import { recorded } from './support/orders.js';
 import { entries, faults, first, honest, relay, serve } from './support/relay.js';
 import { cat, chain, committeeFile, message, receipt, Stream, Writer, yaml } from './support/signer.js';
 import { needsVectors, vectors } from './support/vectors.js';
@@ -33,7 +34,7 @@ async function open(proof) {
 }
 
 test('the offline page is small, and its policy lets it reach no server', async t => {
-  assert.ok(statSync(pagePath).size < 100_000);
+  assert.ok(statSync(pagePath).size < 110_000);
   assert.match(await open(receipt(a)), /^valid: Valid receipt for 1 message.*no timestamp.*witness 0 \(Acme\)/s);
   const url = await serve(t, (_, response) => response.end());
   await assert.rejects(page.evaluate(address => fetch(address, { mode: 'no-cors' }), url), /Failed to fetch/);
@@ -84,6 +85,19 @@ test('the page names each restore, and calls no such file complete', async () =>
   const pinned = await pick({ 'committee.bft': committeeFile(chain(1, once)) });
   assert.match(pinned, warning);
   assert.doesNotMatch(pinned, /complete|whole/i);
+});
+
+test('O10: the page shows the order, and takes the id of the expected one', async () => {
+  await open(receipt(a));
+  const text = await pick({ 'cluster.yaml': recorded.yaml, proof: recorded.whole });
+  const [, id] = /^valid: .*batches from 0 to 3 in the order (\w{64}).*1 replacement.*Position 0:1\. /s.exec(text);
+  assert.doesNotMatch(text, /no proven order/);
+  const withoutOwner = recorded.yaml.replace('organisations:', 'skipped:');
+  assert.match(await pick({ 'cluster.yaml': withoutOwner }), /^invalid: Not valid.*no admin of the topic's owner/s);
+  const expect = order => page.fill('#order', order).then(result);
+  assert.match(await expect(id), /^valid: .*id that you entered/s);
+  assert.match(await expect('0'.repeat(64)), /^invalid: Not valid.*and not in 0000/s);
+  assert.match(await expect('12'), /^invalid: Nothing was verified.*64 hex digits/s);
 });
 
 test('the page takes dropped files, and explains wrong ones', async () => {
