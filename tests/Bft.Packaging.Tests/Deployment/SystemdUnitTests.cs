@@ -5,13 +5,27 @@ namespace Bft.Packaging.Tests.Deployment;
 public sealed class SystemdUnitTests
 {
     /// <summary>RestartPreventExitStatus covers only the main process, so a failed ExecStartPre is repeated for ever.</summary>
-    [Fact]
-    public void Wrong_settings_leave_the_unit_failed()
+    [Theory]
+    [InlineData("bft-witness", "30")]
+    [InlineData("bft-orderer", "1")]
+    public void Wrong_settings_leave_the_unit_failed(string name, string exitCode)
     {
-        ILookup<string, string> unit = Repository.Text("deploy/bft-witness.service").Split('\n')
-            .Select(line => line.Split('=', 2)).ToLookup(parts => parts[0], parts => parts[^1]);
+        ILookup<string, string> unit = Read(name);
 
         Assert.Empty(unit["ExecStartPre"]);
-        Assert.Contains("30", Assert.Single(unit["RestartPreventExitStatus"]).Split(' '));
+        Assert.Contains(exitCode, Assert.Single(unit["RestartPreventExitStatus"]).Split(' '));
     }
+
+    [Fact]
+    public void The_orderer_keeps_its_votes_in_a_folder_of_its_own()
+    {
+        ILookup<string, string> unit = Read("bft-orderer");
+        string folder = Assert.Single(unit["StateDirectory"]);
+
+        Assert.EndsWith($" --data /var/lib/{folder}", Assert.Single(unit["ExecStart"]), StringComparison.Ordinal);
+        Assert.DoesNotContain(folder, Read("bft-witness")["StateDirectory"]);
+    }
+
+    private static ILookup<string, string> Read(string name) => Repository.Text($"deploy/{name}.service").Split('\n')
+        .Select(line => line.Split('=', 2)).ToLookup(parts => parts[0], parts => parts[^1]);
 }
