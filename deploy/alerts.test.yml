@@ -240,3 +240,28 @@ tests:
           - {labels: '{alertname="BftLimitHalfUsed"}', value: 1}
           - {labels: '{alertname="BftReloadFailed"}', value: 1}
           - {labels: '{alertname="BftLogDropped"}', value: 1}
+
+  - name: An order stalls, and one orderer sees malformed records
+    interval: 1m
+    input_series:
+      - {series: 'bft_order_lag_seconds{job="orderer",instance="o0"}', values: 0x4 31+60x9 0x10}
+      - {series: 'bft_order_ignored_records_total{job="orderer",instance="o0"}', values: 0x4 1x20}
+      # A short delay, a lag at the threshold, and a counter that a restart resets are no reasons for an alert.
+      - {series: 'bft_order_lag_seconds{job="orderer",instance="o1"}', values: 0x4 45 30x19}
+      - {series: 'bft_order_ignored_records_total{job="orderer",instance="o1"}', values: 7x4 0x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="BftOrderRecordsIgnored"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="BftOrderStalled"}', value: 1}
+          - {labels: '{alertname="BftOrderRecordsIgnored"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []

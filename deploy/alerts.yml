@@ -1,5 +1,6 @@
 # Prometheus alert rules for Bft witnesses. Scrape each cluster's witnesses in one job whose name starts with "bft".
 # The rules work both when one Prometheus scrapes all witnesses and when each organisation scrapes only its own.
+# Scrape orderers in a job with another name, such as "orderer", or the rules would count them as witnesses.
 # Test them with: promtool test rules alerts.test.yml
 groups:
   - name: bft
@@ -114,3 +115,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: This witness drops log lines, because its log is blocked or the log's disk is full.
+
+      - alert: BftOrderStalled
+        expr: bft_order_lag_seconds > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Messages of an ordered topic get no positions, so its readers wait. `bft order status` says why.
+
+      - alert: BftOrderRecordsIgnored
+        expr: increase(bft_order_ignored_records_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: This orderer has seen malformed or forged records, so another orderer is faulty or its key is stolen.
