@@ -141,6 +141,23 @@ gateway:
   extraArgs: []
   extraEnv: []
 
+# Runs one orderer, for every ordered topic that names its key. docs/order.md explains the set-up.
+orderer:
+  enabled: false
+  # The name of a Secret with identity.key. No other process may use that key.
+  keySecret: bft-orderer
+  # The volume holds the orderer's votes. Never restore it from a snapshot or a backup.
+  persistence:
+    size: 5Gi
+    storageClass: ""
+    accessMode: ReadWriteOnce
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
+    limits: {memory: 1Gi}
+  # Further options and environment variables for `bft order run`, such as --pause or BFT_PROXY.
+  extraArgs: []
+  extraEnv: []
+
 # These two need the Prometheus Operator. Its selectors must match the labels.
 serviceMonitor:
   enabled: false
@@ -151,7 +168,7 @@ prometheusRule:
   enabled: false
   labels: {}
 
-# The remaining settings apply to the witnesses and to the gateway.
+# The remaining settings apply to the witnesses, the gateway and the orderer.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1654

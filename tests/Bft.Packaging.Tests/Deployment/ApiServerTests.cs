@@ -26,7 +26,7 @@ public sealed class ApiServerTests : IDisposable
         string clusterFile = $"--set-file=cluster.file={Path.Combine(Repository.Root, "cluster.yaml")}";
         await Task.WhenAll(
             InstallAsync("defaults", ["bft-0"]),
-            InstallAsync("everything", ["bft-0", "bft-1", "bft-gateway-0"], Chart.Everything),
+            InstallAsync("everything", ["bft-0", "bft-1", "bft-gateway-0", "bft-orderer-0"], Chart.Everything),
             InstallAsync("role", ["bft-0"], "--set=tiering.enabled=true,tiering.bucket=b,tiering.localBytes=1GiB,tiering.roleArn=r"),
             InstallAsync("trial", ["bft-0", "bft-1", "bft-2", "bft-3", "bft-gateway-0"], Chart.Trial, clusterFile));
 

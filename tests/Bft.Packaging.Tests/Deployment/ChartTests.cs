@@ -91,6 +91,9 @@ public sealed class ChartTests
     [InlineData("gateway.enabled=true,gateway.root=a,gateway.service.type=NodePort", "gets a Service only with")]
     [InlineData("gateway.vhosts[0].name=/", "topic")]
     [InlineData("gateway.vhosts[0].name=/,gateway.vhosts[0].topic=a,gateway.vhosts[1].name=/,gateway.vhosts[1].topic=b", "twice")]
+    [InlineData("orderer.enabled=true,orderer.replicas=2", "replicas")]
+    [InlineData("orderer.enabled=true,orderer.persistence.accessMode=ReadWriteMany", "accessMode")]
+    [InlineData("orderer.enabled=true,orderer.keySecret=bft-gateway,gateway.enabled=true,gateway.root=a", "the same Secret")]
     public async Task Bad_values_are_refused_with_the_reason(string settings, string reason)
     {
         string output = await Child.RunAsync(Chart.Helm("template", "bft", Chart.Folder, $"--set={settings}"), exitCode: 1);
@@ -146,6 +149,33 @@ public sealed class ChartTests
         Assert.True(JsonNode.DeepEquals(rules, manifests.Find("PrometheusRule", "bft").At("spec")));
         Assert.Matches("^bft", JobOf("bft-witness"));
         Assert.DoesNotMatch("^bft", JobOf("bft-gateway"));
+        Assert.DoesNotMatch("^bft", JobOf("bft-orderer"));
+    }
+
+    [ProgramFact("helm")]
+    public async Task One_orderer_runs_with_its_own_key_and_volume_and_is_scraped()
+    {
+        JsonNode[] manifests = await Chart.RenderAsync(Chart.Everything);
+
+        JsonNode orderer = manifests.Find("StatefulSet", "bft-orderer");
+        Assert.Equal("1", orderer.Text("spec.replicas"));
+        Assert.Equal("orderer-key", orderer.Text("spec.template.spec.volumes.1.projected.sources.0.secret.name"));
+        Assert.Equal(["ReadWriteOncePod"], orderer.Texts("spec.volumeClaimTemplates.0.spec.accessModes"));
+        Assert.Contains("--pause=200ms", orderer.Texts("spec.template.spec.containers.0.args"));
+        Assert.Subset(
+            manifests.Find("Service", "bft-orderer-pods").Map("metadata.labels").ToHashSet(),
+            manifests.Find("ServiceMonitor", "bft-orderer").Map("spec.selector.matchLabels").ToHashSet());
+    }
+
+    /// <summary>An upgrade with --reuse-values has no section for the orderer if the installed chart had none.</summary>
+    [ProgramTheory("helm")]
+    [InlineData("serviceMonitor.enabled=true")]
+    [InlineData("serviceMonitor.enabled=true,orderer=null")]
+    public async Task There_is_no_orderer_unless_it_is_enabled(string settings)
+    {
+        JsonNode[] manifests = await Chart.RenderAsync(Chart.Trial, $"--set={settings}");
+
+        Assert.DoesNotContain(manifests, manifest => manifest.Text("metadata.labels").Contains("orderer", StringComparison.Ordinal));
     }
 
     [ProgramFact("helm")]

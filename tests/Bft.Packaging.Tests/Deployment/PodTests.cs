@@ -88,6 +88,35 @@ public sealed class PodTests : IDisposable
         Assert.Equal(HttpStatusCode.OK, await PostAsync(http, address));
     }
 
+    [ProgramFact("helm", "setpriv")]
+    public async Task An_orderer_gives_positions_and_continues_from_its_volume()
+    {
+        JsonNode[] manifests = await Chart.RenderAsync(Chart.Trial, "--set=orderer.enabled=true");
+        await CreateClusterAsync(manifests);
+        foreach (Pod witness in _witnesses)
+        {
+            witness.Start();
+        }
+
+        await Task.WhenAll(_witnesses.Select(pod => pod.WaitForAsync("readinessProbe")));
+        await Child.RunAsync(_image.Bft("client", "add", "orderer", "-c", ClusterFile));
+        await Child.RunAsync(_image.Bft("topic", "add", "bids", "--orderers=orderer", "-c", ClusterFile));
+        _objects["bft-orderer"] = FilesIn(Path.Combine(_home, "trial", "clients", "orderer"));
+        Pod orderer = new(_image, manifests.Find("StatefulSet", "bft-orderer"), 0);
+        Assert.True(orderer.IsSelectedBy(manifests.Find("Service", "bft-orderer-pods")));
+        orderer.Project(_objects);
+
+        foreach (string message in new[] { "before the restart", "after the restart" })
+        {
+            orderer.Start();
+            await orderer.WaitForAsync("readinessProbe");
+            await Child.RunAsync(_image.Bft("publish", "-c", ClusterFile, "-i", "client", "bids", message, "--ordered"));
+            await Image.StopAsync(orderer.Process);
+        }
+
+        Assert.True(Directory.Exists(Path.Combine(orderer.Claim, "data", "orders")));
+    }
+
     [ProgramFact("helm", "setpriv", "minio")]
     [Trait("Category", "Long")]
     public async Task A_witness_follows_the_Secret_of_its_object_store()

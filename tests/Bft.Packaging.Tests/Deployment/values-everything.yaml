@@ -33,6 +33,12 @@ gateway:
   service: {type: NodePort, annotations: {example.test/address: gateway}}
   extraArgs: [--no-publisher-property]
   extraEnv: [{name: OTEL_TRACES_SAMPLER, value: always_off}]
+orderer:
+  enabled: true
+  keySecret: orderer-key
+  persistence: {accessMode: ReadWriteOncePod}
+  extraArgs: [--pause=200ms]
+  extraEnv: [{name: OTEL_TRACES_SAMPLER, value: always_off}]
 serviceMonitor: {enabled: true, labels: {release: prometheus}}
 prometheusRule: {enabled: true, labels: {release: prometheus}}
 podAnnotations: {example.test/team: audit}

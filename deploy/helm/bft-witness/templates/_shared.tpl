@@ -43,7 +43,7 @@ helm.sh/chart: {{ printf "%s-%s" (first .).Chart.Name (first .).Chart.Version | 
 {{ empty .Values.cluster.file | ternary .Values.cluster.configMap (printf "%s-cluster-file" .Release.Name) }}
 {{- end }}
 
-{{/* The pod settings that the witnesses and the gateway share. */}}
+{{/* The pod settings that all components share. */}}
 {{- define "bft.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
@@ -66,7 +66,7 @@ priorityClassName: {{ quote . }}
 {{- end }}
 {{- end }}
 
-{{/* The container settings that the witnesses and the gateway share. */}}
+{{/* The container settings that all components share. */}}
 {{- define "bft.container" -}}
 image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}

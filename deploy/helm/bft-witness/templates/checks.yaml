@@ -64,3 +64,9 @@
     {{- $names = append $names .name }}
   {{- end }}
 {{- end }}
+
+{{- if and (.Values.orderer).enabled .Values.gateway.enabled }}
+  {{- if eq .Values.orderer.keySecret .Values.gateway.keySecret }}
+    {{- fail "The orderer and the gateway use the same Secret. Give each a key of its own." }}
+  {{- end }}
+{{- end }}

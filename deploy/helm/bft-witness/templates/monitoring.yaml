@@ -4,6 +4,9 @@
 {{- if .Values.gateway.enabled }}
   {{- $_ := set $jobs "gateway" "gateway" }}
 {{- end }}
+{{- if (.Values.orderer).enabled }}
+  {{- $_ := set $jobs "orderer" "orderer" }}
+{{- end }}
 {{- range $name, $job := $jobs }}
 ---
 apiVersion: monitoring.coreos.com/v1
