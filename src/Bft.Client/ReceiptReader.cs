@@ -13,6 +13,7 @@ public sealed class ReceiptReader
     private readonly ReceiptFileReader _file;
     private readonly ReceiptVerifier _verifier;
     private readonly Dictionary<Slot, BitArray> _proven = []; // bound: the certified batches in the file
+    private readonly Dictionary<(Digest Order, long Position), Slot> _placed = []; // bound: the same
 
     /// <summary>Creates a reader, after the self-test of the signature library.</summary>
     /// <param name="file">It is read once, from its present position. The caller closes it.</param>
@@ -46,6 +47,13 @@ public sealed class ReceiptReader
         VerifiedReceipt verified = _verifier.TryVerify(receipt, out VerifiedReceipt? valid, out RejectReason reason)
             ? valid
             : throw Refusal($"is invalid: {RejectSentence.Of(reason)}.");
+        Slot slot = verified.Statement.Reference.Slot;
+        if (verified is { Order.Id: var order, OrderPosition.Batch: var batch } && !_placed.TryAdd((order, batch), slot)
+            && _placed[(order, batch)] != slot)
+        {
+            throw Refusal($"has the position {batch} of another batch, so too many orderers are faulty. Keep the file as evidence.");
+        }
+
         if (!_proven.TryGetValue(verified.Statement.Reference.Slot, out BitArray? proven))
         {
             _proven.Add(verified.Statement.Reference.Slot, proven = new BitArray(0));

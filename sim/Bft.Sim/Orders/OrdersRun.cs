@@ -14,6 +14,7 @@ namespace Bft.Sim.Orders;
 internal sealed class OrdersRun
 {
     private const int TickMs = 50;
+    private const int FaultMsMax = 10_000;
 
     /// <summary>Each leader may fail once, with the longest timeout, and so may each of two charters.</summary>
     private const long HealingMsMax = 400_000;
@@ -99,7 +100,7 @@ internal sealed class OrdersRun
 
     public bool IsCrashDue() => HasFaults && Random.Next(600) < _faultsPerMinute;
 
-    public long FaultEnd() => Math.Min(_faultsEndMs, NowMs + Random.Next(Random.Next(2) == 0 ? 1000 : 10_000));
+    public long FaultEnd() => Math.Min(_faultsEndMs, NowMs + Random.Next(Random.Next(2) == 0 ? 1000 : FaultMsMax));
 
     public OrdersRun Run()
     {
@@ -153,7 +154,7 @@ internal sealed class OrdersRun
             Records.Delete(stream, stream.Batches.Count);
         }
 
-        long settledMs = NowMs + 3000;
+        long settledMs = Math.Max(NowMs, _faultsEndMs + FaultMsMax) + 3000;
         Await("a pause", () => NowMs > settledMs);
         _readers.Add(new SimulatedReader(this));
         _readers[^1].Start(Random.Next(2) * Random.NextInt64(Ledger.End + 1), untilEnd: true);

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics.Metrics;
+using System.Runtime.InteropServices;
 using Bft.Cli.Clusters;
 using Bft.Cli.Commands;
 using Bft.Cli.Output;
@@ -33,7 +34,7 @@ internal static class OrdererProcess
         Examples = """
             Examples:
               bft order run --identity orderer
-              bft order run --identity /etc/bft/orderer.key --data /var/lib/bft-orderer --metrics 127.0.0.1:9465
+              bft order run --identity /etc/bft/orderer/identity.key --data /var/lib/bft-orderer --metrics 127.0.0.1:9465
 
             The orderer finds its topics in the directory, and needs no port. It keeps its votes beside its key, or in --data.
             Never restore that folder from a backup, and never run one key twice.
@@ -46,6 +47,10 @@ internal static class OrdererProcess
         CommandException.ThrowIf(!(pause >= TimeSpan.Zero && pause <= TimeSpan.FromSeconds(1)), "--pause takes a time from 0 to 1s, such as 200ms.");
         LogFormat format = session.IsJson ? LogFormat.Json : NodeCommand.FormatOf(session);
         LogLevel lowest = NodeCommand.LevelOf(session);
+
+        // Operators send SIGHUP for a reload, and the client follows cluster.yaml by itself.
+        using PosixSignalRegistration? hangUp =
+            OperatingSystem.IsWindows() ? null : PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
         await using Connection connection = Connection.Open(session, exportsTelemetry: false);
         CommandException.ThrowIf(
             !connection.Cluster.Directory.IsUsed, "an order needs a cluster with organisations. See docs/directory.md.", ExitCode.Invalid);

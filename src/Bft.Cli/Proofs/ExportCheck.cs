@@ -35,6 +35,12 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
             while (reader.ReadNext() is { } batch)
             {
                 session.Interrupted.ThrowIfCancellationRequested();
+                if (_batches == 0)
+                {
+                    // No position may be shown before its order is believed.
+                    CheckOrder(reader);
+                }
+
                 Take(batch, shown, reader.Problems.Count == 0 ? comparison : null);
             }
         }
@@ -51,12 +57,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
             throw new CommandException(ExitCode.Invalid, HeadReport.WhyUnconfirmed(heads));
         }
 
-        if (_batches > 0)
-        {
-            ExportedOrder? order = reader.Order;
-            _order.Add(reader.Topic!.Value, order?.Order, order?.FirstBatch ?? 0, order?.LastBatch ?? 0, order?.MissingBatches ?? 0);
-        }
-
+        CheckOrder(reader);
         comparison?.Complete();
         Report(reader, shown is null ? session.Say : session.Note);
     }
@@ -79,6 +80,12 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         {
             say($"  … and {outside.Length - StreamsShown:N0} more such links; --json lists them.");
         }
+    }
+
+    private void CheckOrder(ExportReader reader)
+    {
+        ExportedOrder? order = reader.Order is { FirstBatch: not null } ? reader.Order : null;
+        _order.Add(reader.Topic!.Value, order?.Order, order?.FirstBatch ?? 0, order?.LastBatch ?? 0, order?.MissingBatches ?? 0);
     }
 
     private void Take(DeliveredBatch batch, MessageWriter? shown, PayloadComparison? comparison)

@@ -30,7 +30,7 @@ internal sealed class OrderReport(Session session, ClusterFile cluster)
         Digest? expected = Digest.TryParse(session.Get(Expected), out Digest id) ? id : null;
         if (order is null)
         {
-            CommandException.ThrowIf(expected is not null, "the file has messages without a position in an order.", ExitCode.Invalid);
+            CommandException.ThrowIf(expected is not null, "the file, or a part of it, proves no position in an order.", ExitCode.Invalid);
             return;
         }
 
@@ -49,6 +49,7 @@ internal sealed class OrderReport(Session session, ClusterFile cluster)
             Order = order.Replacements > known.Order.Replacements ? order : known.Order,
             First = Math.Min(first, known.First),
             Last = Math.Max(last, known.Last),
+            Missing = missing,
         };
     }
 

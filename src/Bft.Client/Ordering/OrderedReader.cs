@@ -41,6 +41,8 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
     private long _window = WindowMax;
     private long _position;
     private long _reported;
+    private long _passedFrom;
+    private long _orderedAtHead;
     private ulong _purgedUpTo;
     private bool _hasReachedHead;
 
@@ -61,7 +63,8 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
     public async Task OpenAsync(long? position)
     {
         await cuts.OpenAsync(position).ConfigureAwait(false);
-        _reported = _position = cuts.Next;
+        _passedFrom = _reported = _position = cuts.Next;
+        _orderedAtHead = cuts.Cuts.End;
         _head = await host.GetHeadAsync(_topic).ConfigureAwait(false);
         await SubscribeAsync(hasWindow: false).ConfigureAwait(false);
     }
@@ -126,7 +129,7 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
     {
         if (position > _position)
         {
-            _position = position;
+            _passedFrom = _position = position;
             _passed.Clear();
         }
     }
@@ -262,7 +265,7 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
 
     /// <summary>
     /// The reader knows only the streams that it has met in a cut. For the others it uses the cut's sum of all ordered slots:
-    /// they have not moved since the reader began, so none of them is beyond the head.
+    /// none of them is beyond a head that was taken after the last cut which the reader has not seen.
     /// </summary>
     private async ValueTask CheckHeadAsync()
     {
@@ -273,9 +276,11 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
         }
 
         ulong purgedUpTo = Math.Max(_purgedUpTo, cut?.PurgedUpTo ?? 0);
-        if (purgedUpTo > _head.PurgedUpTo)
+        if (purgedUpTo > _head.PurgedUpTo || Math.Min(_passedFrom, cut?.End ?? 0) > _orderedAtHead)
         {
-            _head = await host.GetHeadAsync(_topic).ConfigureAwait(false) with { PurgedUpTo = purgedUpTo };
+            _orderedAtHead = cuts.Cuts.End;
+            _head = await host.GetHeadAsync(_topic).ConfigureAwait(false);
+            _head = _head with { PurgedUpTo = Math.Max(_head.PurgedUpTo, purgedUpTo) };
         }
 
         IReadOnlyDictionary<StreamId, CursorPosition> head = _head.Positions.Positions;

@@ -26,7 +26,7 @@ public sealed partial class DirectoryEdit
     {
         Refuse(FindTopic(topic) is null ? $"The topic '{topic}' needs an entry of its own first." : Ownership.WhyNoOrder(topic));
         Refuse(Cluster.Limits.MessageBytesMax >= OrderRecord.LengthMax ? null
-            : "An ordered topic needs a cluster whose messageBytesMax is at least 256 KiB.");
+            : "An ordered topic needs a cluster whose messageBytesMax is at least 512 KiB.");
         TopicOrder? before = FindOrder(topic);
         PublicKey[] keys = orderers is null && before is not null ? [.. before.Wanted.Orderers] : KeysOf(orderers ?? DefaultOrderers());
         if (before?.Wanted.Orderers.SequenceEqual(keys) == true)

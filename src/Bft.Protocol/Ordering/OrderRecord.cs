@@ -27,7 +27,7 @@ internal sealed record SnapshotPart(long Offset, IReadOnlyList<SlotRun> Streams)
 internal sealed record OrderRecord(Digest Order)
 {
     /// <summary>No record is longer, so a cluster must allow messages of this size.</summary>
-    public const int LengthMax = 256 * 1024;
+    public const int LengthMax = 512 * 1024;
 
     /// <summary>The proof of the sender's charter. The terms and votes below belong to that charter.</summary>
     public IReadOnlyList<VotedCut> Replacements { get; init; } = [];
