@@ -11,7 +11,7 @@ public sealed class ShellBlockTests : IDisposable
     private const string Readme = "README.md";
     private const string Gateway = "docs/gateway.md";
 
-    private static readonly string[] Guides = ["docs/release-feed.md", "docs/rates.md", "docs/documents.md"];
+    private static readonly string[] Guides = ["docs/release-feed.md", "docs/rates.md", "docs/documents.md", "docs/order.md"];
 
     private const string StartWitnesses = """
         export BFT_CLUSTER=$PWD/cluster/cluster.yaml
@@ -32,6 +32,11 @@ public sealed class ShellBlockTests : IDisposable
         [Guides[0]] = $"'{Repository.Root}/scripts/pack-js.sh' artifacts\nbft init --out cluster\n{StartWitnesses}",
         [Guides[1]] = $"bft init --out cluster\n{StartWitnesses}",
         [Guides[2]] = $"bft init --out cluster\n{StartWitnesses}",
+        [Guides[3]] = """
+            unset XDG_DATA_HOME
+            bft dev > dev.log &
+            until grep -qs 'Press Ctrl-C' dev.log; do kill -0 $!; sleep 1; done
+            """,
         ["docs/getting-started.md"] = "",
         [Gateway] = $"PATH=${{PATH/:/:/usr/bin:}} # Debian's Python has the MQTT library.\nbft init --out cluster\n{StartWitnesses}",
         ["docs/messaging.md"] = $"""

@@ -95,7 +95,7 @@ public sealed class OrderJourneyTests(ITestOutputHelper output) : IAsyncLifetime
     Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     private static string[] OrderOf(string[] lines) =>
-        [.. lines.Events("message").Select(one => $"{one.Text("orderPosition")} {one.Text("stream")} {one.Text("text")}")];
+        [.. lines.Events("message").Select(one => $"{one.Text("orderPosition")} {one.Text("stream")} {one.Text("payload")}")];
 
     private static long MemoryOf(ChildProcess orderer)
     {
