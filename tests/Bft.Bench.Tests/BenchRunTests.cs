@@ -102,6 +102,20 @@ public sealed class BenchRunTests : IBenchOutput
         Assert.All(_cases, one => Assert.True(Of(one, "ackedPerSecond") > 0));
     }
 
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task An_ordered_topic_is_measured_beside_a_plain_one()
+    {
+        await BenchRun.RunAsync(Options("order") with { Rounds = 1 }, this, _deadline.Token);
+
+        Assert.Equal(["plain", "ordered"], _cases.Select(one => one.Name));
+        Assert.All(_cases, one => Assert.True(Of(one, "deliveredPerSecond") > 0));
+        Assert.Equal(RatioOf("deliveredPerSecond"), Of(_cases[1], "deliveredOfPlain"), 6);
+        Assert.Equal(RatioOf("deliveredMillisecondsP50"), Of(_cases[1], "latencyOverPlain"), 6);
+
+        double RatioOf(string figure) => Of(_cases[1], figure) / Of(_cases[0], figure);
+    }
+
     [PeerFact("rabbitmq-server")]
     [Trait("Category", "Long")]
     public async Task A_queue_of_the_gateway_is_compared_with_a_quorum_queue()

@@ -2,6 +2,7 @@ using System.CommandLine;
 using Bft.Bench.Commands;
 using Bft.Cli;
 using Bft.Cli.Commands;
+using Bft.Cli.Orders;
 using Bft.Cli.Output;
 
 namespace Bft.Bench;
@@ -38,6 +39,7 @@ internal static class Program
             Hidden(InitCommand.Create()),
             Hidden(NodeCommand.Create()),
             Hidden(GatewayCommand.Create()),
+            Hidden(OrderCommand.Create()),
             BenchCommand.CreateHostile(),
             BenchCommand.CreateDiscard(),
         };

@@ -74,7 +74,7 @@ internal static class BenchCommand
     private static readonly Option<int> Rounds = new("--rounds")
     {
         HelpName = "N",
-        Description = "How often to repeat faulty, recovery, transport, queues, amqp and --peers (3 by default for --peers). "
+        Description = "How often to repeat faulty, recovery, transport, queues, amqp, order and --peers (3 by default for --peers). "
             + "The medians are shown.",
         DefaultValueFactory = _ => 5,
     };
@@ -203,6 +203,7 @@ internal static class BenchCommand
               hash          Bft's hashing of a 2 MiB body beside the framework's SHA-256
               gateway       MQTT at QoS 1 beside the library, and the gateway's memory with --count subscribers
               amqp          persistent messages through a gateway's queue, with confirms and acks, at 100 B and 1 KiB
+              order         the highest rate and a lone message's latency with four orderers, in turn with a plain topic
               messaging     work queues, encryption, requests and subjects beside plain publishing
               queues        the rate of one worker, and the time that three need for jobs of very uneven length
 

@@ -1,6 +1,5 @@
 using Bft.Bench.Measuring;
 using Bft.Bench.Running;
-using Bft.Cli.Processes;
 using Bft.Client;
 using Bft.Protocol.Model;
 
@@ -67,14 +66,16 @@ internal sealed class LoadGroup : IAsyncDisposable
     public static int ClientsOf(int receivers) => (receivers + SubscriptionsPerClient - 1) / SubscriptionsPerClient;
 
     /// <summary>Opens all, and waits until a first message of each publisher has come through: then the witnesses ack, and every connection is up.</summary>
-    public static async Task<LoadGroup> OpenAsync(BenchCluster cluster, Payloads payloads, CancellationToken cancellationToken, int publishers = 1, int receivers = 1, Topic? topic = null, PublisherOptions? publishing = null)
+    public static async Task<LoadGroup> OpenAsync(
+        BenchCluster cluster, Payloads payloads, CancellationToken cancellationToken, int publishers = 1, int receivers = 1,
+        Topic? topic = null, PublisherOptions? publishing = null, SubscriptionOptions? reading = null)
     {
         Topic common = topic ?? BenchCluster.Topic;
         BftClient[] receiving = [.. Enumerable.Range(0, ClientsOf(receivers)).Select(index => cluster.Connect(BenchCluster.ReceiverName(index)))];
         List<LoadReceiver> opened = [];
         for (int i = 0; i < receivers; i++)
         {
-            opened.Add(await ReceiveAsync(receiving[i / SubscriptionsPerClient], payloads, cancellationToken, common));
+            opened.Add(await ReceiveAsync(receiving[i / SubscriptionsPerClient], payloads, cancellationToken, common, reading));
         }
 
         IEnumerable<Task<Publisher>> opening = Enumerable.Range(0, publishers)
@@ -95,15 +96,16 @@ internal sealed class LoadGroup : IAsyncDisposable
     }
 
     /// <summary>One more receiver, from the first message kept.</summary>
-    public static async Task<LoadReceiver> ReceiveAsync(BftClient client, Payloads payloads, CancellationToken cancellationToken, Topic? topic = null) =>
-        new(await client.SubscribeAsync(topic ?? BenchCluster.Topic, cancellationToken: cancellationToken), payloads);
+    public static async Task<LoadReceiver> ReceiveAsync(
+        BftClient client, Payloads payloads, CancellationToken cancellationToken, Topic? topic = null, SubscriptionOptions? reading = null) =>
+        new(await client.SubscribeAsync(topic ?? BenchCluster.Topic, reading, cancellationToken), payloads);
 
-    /// <summary>As fast as messages are accepted, until the witnesses are warm. See <see cref="Warmth"/>.</summary>
+    /// <summary>As fast as messages are accepted, until the witnesses and orderers are warm. See <see cref="Warmth"/>.</summary>
     public async Task WarmUpAsync(CancellationToken cancellationToken)
     {
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task sending = SendFastAsync(stop.Token);
-        await Warmth.ReachAsync([.. Cluster.Witnesses.OfType<WitnessProcess>().Select(witness => witness.Id)], time => DelayAsync(time, cancellationToken));
+        await Warmth.ReachAsync(Cluster.ServerIds, time => DelayAsync(time, cancellationToken));
         await stop.CancelAsync();
         await sending;
         await WhenAllDeliveredAsync(cancellationToken);

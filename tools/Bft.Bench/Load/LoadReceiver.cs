@@ -27,6 +27,9 @@ internal sealed class LoadReceiver : IAsyncDisposable
     /// <summary>Messages delivered and found right.</summary>
     public long Delivered => Volatile.Read(ref _delivered);
 
+    /// <summary>Whether the last batch had a position in its topic's order.</summary>
+    public bool IsOrdered { get; private set; }
+
     /// <summary>Is told of every batch.</summary>
     public LatencyProbe? Probe
     {
@@ -64,6 +67,7 @@ internal sealed class LoadReceiver : IAsyncDisposable
                 Check(batch.Messages, first);
                 _probe?.OnDelivered(first, batch.Count, now);
                 _next[batch.Header.Id] = first + batch.Count;
+                IsOrdered = batch.OrderPosition is not null;
                 Volatile.Write(ref _delivered, _delivered + batch.Count);
             }
         }

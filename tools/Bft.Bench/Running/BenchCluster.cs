@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 using Bft.Bench.Faults;
 using Bft.Bench.Load;
 using Bft.Bench.Measuring;
+using Bft.Cli.Clusters;
 using Bft.Cli.Processes;
 using Bft.Client;
 using Bft.Configuration;
@@ -32,6 +33,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     private readonly WitnessProcess?[] _witnesses;
     private readonly int[] _ports; // where each listens
     private int[] _metricsPorts = [];
+    private readonly List<WitnessProcess> _orderers = [];
     private readonly List<DelayProxy> _proxies = [];
     private readonly OrderedDictionary<string, BftClient> _clients = new(StringComparer.Ordinal);
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -68,6 +70,9 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     /// <summary>Null where it was killed.</summary>
     public IReadOnlyList<WitnessProcess?> Witnesses => _witnesses;
 
+    /// <summary>The processes of the witnesses that run, and of the orderers.</summary>
+    public IReadOnlyList<int> ServerIds => [.. _witnesses.OfType<WitnessProcess>().Concat(_orderers).Select(server => server.Id)];
+
     /// <summary>Every connection passes a proxy, and not only those of the odd witness.</summary>
     private bool IsAllApart { get; init; }
 
@@ -84,20 +89,29 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     /// <param name="hasSockets">All parties speak over Unix sockets.</param>
     /// <param name="isAllApart">With slow links: all connections pass the proxies.</param>
     /// <param name="hasMetrics">The witnesses serve their metrics.</param>
+    /// <param name="orderers">The number of processes that order <see cref="Topic"/>. Without any, it has no order.</param>
     public static async Task<BenchCluster> StartAsync(
         int count, bool hasSlowLinks, CancellationToken cancellationToken, int publishers = 1, int receivers = 1, bool hasSockets = false,
-        bool isAllApart = false, bool hasMetrics = false)
+        bool isAllApart = false, bool hasMetrics = false, int orderers = 0)
     {
         BenchCluster cluster = new(count) { IsAllApart = isAllApart, _metricsPorts = hasMetrics ? FreePorts.Take(count) : [] };
         try
         {
-            await cluster.MakeAsync(hasSlowLinks, hasSockets, [.. Enumerable.Range(0, publishers).Select(PublisherName), .. Enumerable.Range(0, receivers).Select(ReceiverName)], cancellationToken);
+            string[] ordererNames = [.. Enumerable.Range(0, orderers).Select(OrdererName)];
+            string[] names =
+                [.. Enumerable.Range(0, publishers).Select(PublisherName), .. Enumerable.Range(0, receivers).Select(ReceiverName), .. ordererNames];
+            await cluster.MakeAsync(hasSlowLinks, hasSockets, names, cancellationToken);
             for (int index = 0; index < count; index++)
             {
                 cluster.Start(index);
             }
 
             await Task.WhenAll(cluster._witnesses.Select(witness => witness!.WhenReadyAsync(cancellationToken)));
+            if (orderers > 0)
+            {
+                await cluster.OrderTopicAsync(ordererNames, cancellationToken);
+            }
+
             return cluster;
         }
         catch
@@ -177,6 +191,12 @@ internal sealed partial class BenchCluster : IAsyncDisposable
         finally
         {
             // Their data goes too, so there is nothing to save.
+            foreach (WitnessProcess orderer in _orderers)
+            {
+                await orderer.KillAsync();
+                orderer.Dispose();
+            }
+
             for (int index = 0; index < Count; index++)
             {
                 await KillAsync(index);
@@ -198,6 +218,40 @@ internal sealed partial class BenchCluster : IAsyncDisposable
         return TipOf(answers[witness]) is > 0 and ulong tip && tip + NearBatches >= answers.Max(TipOf);
     }
 
+    private static string OrdererName(int index) => string.Create(CultureInfo.InvariantCulture, $"orderer-{index}");
+
+    private async Task OrderTopicAsync(string[] orderers, CancellationToken cancellationToken)
+    {
+        await using (BftClient admin = BftClient.Connect(new BftClientOptions { Cluster = File, KeyFile = new ClusterFolder(ClusterPath).AdminKey }))
+        {
+            await admin.Directory.ChangeAsync(
+                edit =>
+                {
+                    edit.SetTopic(new DirectoryTopic(Topic.Name, ["*"], ["*"]) { RetainBytes = RetainBytes });
+                    edit.SetOrderers(Topic.Name, orderers);
+                },
+                cancellationToken);
+        }
+
+        foreach (string name in orderers)
+        {
+            WitnessProcess orderer = WitnessProcess.Start(
+                _orderers.Count, MeasuredProgram.Start("order", "run", "--cluster", ClusterPath, "--identity", name, "--stop-with-input"));
+            _orderers.Add(orderer);
+            _ = WatchOrdererAsync(orderer);
+        }
+
+        await Task.WhenAll(_orderers.Select(orderer => orderer.WhenReadyAsync(cancellationToken)));
+    }
+
+    /// <summary>The other orderers would go on, but that is another measurement.</summary>
+    private async Task WatchOrdererAsync(WitnessProcess orderer)
+    {
+        await orderer.Ended;
+        _failed.TrySetException(new LoadFailedException($"Orderer {orderer.Index} exited unexpectedly: {orderer.LastLine}"));
+        _ = _failed.Task.Exception; // Nobody waits for it once the cluster is disposed.
+    }
+
     private bool IsLevel(WitnessHealth[] answers)
     {
         StatusFrame?[] states = [.. answers.Where(answer => _witnesses[answer.Witness.Value] is not null).Select(answer => answer.Status)];
@@ -207,7 +261,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
             && states.SelectMany(state => state!.Streams).Select(stream => stream.Stream).Distinct().All(stream => TipsOf(stream).Distinct().Count() == 1);
     }
 
-    private async Task MakeAsync(bool hasSlowLinks, bool hasSockets, IReadOnlyList<string> names, CancellationToken cancellationToken)
+    private async Task MakeAsync(bool hasSlowLinks, bool hasSockets, string[] names, CancellationToken cancellationToken)
     {
         IEnumerable<string> clients = names.SelectMany(name => new[] { "--client", name });
         using Process init = Process.Start(MeasuredProgram.Start(["init", "--witnesses", string.Create(CultureInfo.InvariantCulture, $"{Count}"), "--out", _root, .. clients]))!;
@@ -223,7 +277,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
         string yaml = await System.IO.File.ReadAllTextAsync(ClusterPath, cancellationToken);
         yaml = yaml.Replace("\"*\":\n", string.Create(CultureInfo.InvariantCulture, $"\"*\":\n    retainBytes: {RetainBytes}\n"), StringComparison.Ordinal);
         yaml = yaml.Replace("\ntopics:\n", $"\ntopics:\n  group/{Group}: {{publish: ['*'], read: ['*'], retainBytes: 4MB}}\n", StringComparison.Ordinal);
-        yaml += EdgeFor(names.Count);
+        yaml += EdgeFor(names.Length);
         int[] toOdd = hasSlowLinks ? FreePorts.Take(Count) : _ports;
         await System.IO.File.WriteAllTextAsync(ClusterPath, WithPorts(yaml, IsAllApart ? toOdd : [.. _ports[..Odd], toOdd[Odd]], hasSockets), cancellationToken);
         await System.IO.File.WriteAllTextAsync(OddClusterPath, WithPorts(yaml, [.. toOdd[..Odd], _ports[Odd]], hasSockets), cancellationToken);

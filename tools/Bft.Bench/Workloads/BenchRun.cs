@@ -28,6 +28,7 @@ public static class BenchRun
         (HashWorkload.Name, HashWorkload.RunAsync),
         (GatewayWorkload.Name, GatewayWorkload.RunAsync),
         (AmqpWorkload.Name, AmqpWorkload.RunAsync),
+        (OrderWorkload.Name, OrderWorkload.RunAsync),
     ];
 
     public static IReadOnlyList<string> Workloads { get; } = [.. All.Select(workload => workload.Name)];
