@@ -1,18 +1,13 @@
-using Bft.Style.Tests;
-
 namespace Bft.Sim.Tests;
 
 /// <summary>Checks sim/take-over.pml and sim/restore.pml with Spin.</summary>
 [Trait("Category", "Long")]
-public sealed class TakeOverModelTests : IDisposable
+public sealed class TakeOverModelTests
 {
+    private const string Model = "take-over.pml";
     private const string SevenToFour = "-DOLD=127 -DNEW=15 -DFAULTY=65";
     private const string FourToSeven = "-DOLD=15 -DNEW=127 -DFAULTY=65";
     private const string FiveToFourWithThreeNew = "-DOLD=31 -DNEW=240 -DFAULTY=129";
-
-    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("bft-spin");
-
-    public void Dispose() => _folder.Delete(recursive: true);
 
     [ProgramTheory("spin", "cc")]
     [InlineData("FORK")]
@@ -24,7 +19,7 @@ public sealed class TakeOverModelTests : IDisposable
     {
         foreach (string change in (string[])[SevenToFour, FourToSeven, FiveToFourWithThreeNew])
         {
-            string report = await CheckAsync($"{change} -DSCENE={scene}");
+            string report = await Spin.CheckAsync(Model, $"{change} -DSCENE={scene}");
 
             Assert.True(report.Contains("errors: 0", StringComparison.Ordinal), $"{change}\n{report}");
             Assert.DoesNotMatch("not completed|too small|out of memory", report);
@@ -48,7 +43,7 @@ public sealed class TakeOverModelTests : IDisposable
     [InlineData("X2_ACKS_AGAIN", "PURGE", SevenToFour)]
     public async Task E6_each_weakened_rule_has_a_counter_example(string rule, string scene, string change) =>
         Assert.Contains(
-            "assertion violated", await CheckAsync($"{change} -DSCENE={scene} -DWEAK={rule}"), StringComparison.Ordinal);
+            "assertion violated", await Spin.CheckAsync(Model, $"{change} -DSCENE={scene} -DWEAK={rule}"), StringComparison.Ordinal);
 
     [ProgramTheory("spin", "cc")]
     [InlineData("-DCORRECT=3 -DFAULTY=1", "errors: 0")]
@@ -58,20 +53,9 @@ public sealed class TakeOverModelTests : IDisposable
     [InlineData("-DCORRECT=3 -DFAULTY=1 -DWEAK=B4_NEEDS_TWO_COPIES", "assertion violated")]
     public async Task B2_B4_a_restore_keeps_its_guarantees_unless_a_rule_is_weakened(string definitions, string verdict)
     {
-        string report = await CheckAsync(definitions, "restore.pml");
+        string report = await Spin.CheckAsync("restore.pml", definitions);
 
         Assert.Contains(verdict, report, StringComparison.Ordinal);
         Assert.DoesNotMatch("too small|out of memory", report);
-    }
-
-    private async Task<string> CheckAsync(string definitions, string model = "take-over.pml")
-    {
-        File.Copy(Path.Combine(Repository.Root, "sim", model), Path.Combine(_folder.FullName, "model"), true);
-        string script = $"spin {definitions} -a model && cc -O1 -DSAFETY -o pan pan.c && ./pan -E -n";
-        (int code, string output, string error) =
-            await SimProcess.RunAsync("sh", _folder.FullName, TimeSpan.FromMinutes(20), "-c", script);
-
-        Assert.True(code == 0, output + error);
-        return output;
     }
 }
