@@ -85,7 +85,9 @@ export async function* readExport(
       yield batchEvent(record.batch, isExpected);
     }
     check(await input.atEnd(), 'malformed', 'The export has data after its end.');
-    yield { kind: 'end', report: audit.finish(records.topic, records.chain) };
+    const report = audit.finish(records.topic, records.chain);
+    check(options.order === undefined || report.order, 'unexpected', 'The file proves no position in an order.');
+    yield { kind: 'end', report };
   } finally {
     await input.close();
   }

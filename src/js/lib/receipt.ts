@@ -76,9 +76,15 @@ export async function* readReceipts(
 /** A repeated receipt must not make one payment look like two. Positions are kept as words of 16 bits. */
 class SeenMessages {
   private readonly slots = new Map<string, { digest: string; words: Map<number, number> }>();
+  private readonly placed = new Map<string, string>();
 
-  add({ stream, sequence, digest, messages }: Receipt): void {
+  add({ stream, sequence, digest, messages, order, orderPosition }: Receipt): void {
     const name = `${stream}:${sequence}`;
+    if (order) {
+      const place = `${order.id}:${orderPosition}`;
+      check((this.placed.get(place) ?? name) === name, 'fork', 'Two receipts have different batches at one position.');
+      this.placed.set(place, name);
+    }
     const slot = this.slots.get(name) ?? { digest, words: new Map<number, number>() };
     check(slot.digest === digest, 'fork', 'Two receipts have different batches in one slot.');
     for (const { position } of messages) {
