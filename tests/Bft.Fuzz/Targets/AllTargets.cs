@@ -21,6 +21,8 @@ internal static class AllTargets
         ("proposal-file", () => new ProposalFileTarget()),
         ("group-record", () => new GroupRecordTarget()),
         ("progress-record", () => new ProgressRecordTarget()),
+        ("order-record", () => new OrderRecordTarget()),
+        ("order-proof", () => new OrderProofTarget()),
         ("large-manifest", () => new LargeManifestTarget()),
         ("encrypted", () => new EncryptedTarget()),
         ("encrypted-content", () => new EncryptedContentTarget()),

@@ -25,7 +25,13 @@ internal sealed class DirectoryTarget() : Target<DirectoryChange?>("directory-ch
         {
             Consent = new PurgeConsent(default, [(default, default)]),
         };
-        return Edges.Of("all", change.Sign(default, new FixedSigner(default)), CountAt);
+        DirectoryEntry ordered = new TopicOrder("bids", SampleOrder.First.Genesis, SampleOrder.First.Charter, [default]);
+        DirectoryChange order = new("acme", 1, [new DirectoryRecord(ordered, 3)]);
+        return
+        [
+            .. Edges.Of("all", change.Sign(default, new FixedSigner(default)), CountAt),
+            .. Edges.Of("order", order.Sign(default, new FixedSigner(default))),
+        ];
     }
 
     protected override DirectoryChange? Decode(byte[] input) => DirectoryChange.Parse(default, input);
