@@ -181,7 +181,6 @@ public static class Planted
         new("order-votes-for-unseen", "an orderer votes for slots that its subscription has not passed"),
         new("order-ignores-links", "a stream may be ordered before the target of its link"),
         new("order-follows-any-stream", "a leader's next proposal may come in any of its streams"),
-        new("order-follows-over-gap", "an orderer follows a leader's proposals although it has missed some of its stream"),
         new("order-accepts-twice", "an orderer accepts two openings of one term"),
         new("order-ignores-lock", "an orderer accepts another cut than the one that it is locked on"),
         new("order-never-unlocks", "a lock holds against a later opening"),

@@ -32,9 +32,11 @@ public sealed partial class TextTests
     }
 
     [Fact]
-    public void Words_of_leader_based_consensus_stay_unused()
+    public void Only_the_rules_of_ordering_know_a_leader()
     {
-        Assert.Empty(Matches(["src/Bft.Protocol"], LeaderWord()));
+        Assert.All(
+            Matches(["src/Bft.Protocol"], LeaderWord()),
+            match => Assert.StartsWith("src/Bft.Protocol/Ordering/", match, StringComparison.Ordinal));
     }
 
     [Fact]

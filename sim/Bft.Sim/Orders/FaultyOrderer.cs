@@ -85,7 +85,7 @@ internal sealed class FaultyOrderer(OrdersRun run, NamedSignatures key, Vices vi
 
     protected override void OnSlots(StoredStream stream, int end, Ancestor ancestor)
     {
-        if (Has(Vices.Censors) && stream.Header.Publisher == Run.Censored)
+        if (Has(Vices.Censors) && stream.Header.Publisher == OrdersRun.Censored)
         {
             return;
         }

@@ -86,7 +86,7 @@ internal sealed class OrdersRun
     /// <summary>Whether a correct orderer's record was ever deleted.</summary>
     public bool HasLostRecords { get; private set; }
 
-    public PublicKey Censored => PublisherKey(0);
+    public static PublicKey Censored => PublisherKey(0);
 
     public IEnumerable<PublicKey> AllKeys => _keys.Select(key => key.PublicKey).Concat(Enumerable.Range(0, _publishers.Length).Select(PublisherKey));
 

@@ -15,7 +15,7 @@ namespace Bft.Cli.Orders;
 /// <summary>`bft order run`: an orderer with its log and its metrics.</summary>
 internal static class OrdererProcess
 {
-    private static readonly EventId Notice = new(400, "OrdererNotice");
+    private static readonly EventId Notice = new(900, "OrdererNotice");
 
     private static readonly Option<string?> Pause = new("--pause")
     {

@@ -34,7 +34,7 @@ internal sealed class Proposals
         Proposal? latest = _latest.GetValueOrDefault(sender);
         bool isNext = latest?.Read.Stream == slot.Stream && latest.Read.Sequence.Following == slot.Sequence;
 #if PLANTED
-        isNext |= Planted.Is("order-follows-any-stream") || (Planted.Is("order-follows-over-gap") && latest?.Read.Stream == slot.Stream);
+        isNext |= Planted.Is("order-follows-any-stream");
 #endif
         for (int index = 0; index < records.Count; index++)
         {

@@ -54,6 +54,21 @@ public sealed class OrderRuleTests
         Assert.Equal(accepts, orderer.Step(0).Publish is [{ Accept: not null }]);
     }
 
+    [Theory]
+    [InlineData(1UL, 2)]
+    [InlineData(2UL, 1)]
+    public void O3_no_proposal_follows_after_a_gap_in_the_leaders_stream(ulong sequence, long height)
+    {
+        Frontier one = new Frontier(First.Genesis.Id).Extend([RunOf(1, 1)], 0, null);
+        Cut two = one.Extend([RunOf(2, 1)], 0, null).Cut!;
+        Proposals proposals = new();
+
+        proposals.OnBatch(default, default, [new OrderRecord(First.Genesis.Id) { Proposal = one.Cut }]);
+        proposals.OnBatch(default, new Slot(default, new Sequence(sequence)), [new OrderRecord(First.Genesis.Id) { Commit = Sign(First, two) }]);
+
+        Assert.Equal(height, proposals.Of(default, 0, 0)!.Cut.Height);
+    }
+
     [Fact]
     public void O2_a_long_deleted_history_takes_several_cuts()
     {

@@ -1,0 +1,44 @@
+using System.Text.Json;
+using Bft.Cli.Tests.Support;
+
+namespace Bft.Cli.Tests.Commands;
+
+public sealed class OrderCommandTests(RunningCluster running) : IClassFixture<RunningCluster>
+{
+    private TestCluster Cluster => running.Cluster;
+
+    [Fact]
+    public async Task O7_O10_a_publisher_a_reader_and_their_proofs_have_the_same_positions()
+    {
+        await Cluster.OkAsync("client", "add", "orderer");
+        await Cluster.OkAsync("topic", "add", "bids", "--ordered");
+        await Cluster.OkAsync("publish", "bids", "early");
+        using BftProcess orderer = BftProcess.Start("order", "run", "--identity", "orderer", "--cluster", Cluster.Yaml);
+
+        BftResult published = await Cluster.OkAsync("publish", "bids", "late", "--ordered", "--receipt", Cluster["late.receipt"], "--json");
+        BftResult read = await Cluster.OkAsync("subscribe", "bids", "--ordered", "--from", "1", "--until-end", "--json");
+        JsonElement status = Assert.Single((await Cluster.OkAsync("order", "status", "bids", "--json")).Events);
+        string order = status.GetProperty("order").GetString()!;
+        await Cluster.OkAsync("export", "bids", "--out", Cluster["bids.bft"]);
+
+        Assert.Equal(["1:0"], PositionsOf(published));
+        Assert.Equal(["1:0"], PositionsOf(read));
+        Assert.Equal(2, status.GetProperty("orderedBatches").GetInt32());
+        Assert.Equal(["1:0"], PositionsOf(await Cluster.OkAsync("verify", Cluster["late.receipt"], "--order", order, "--show", "--json")));
+        Assert.Equal(["0:0", "1:0"], PositionsOf(await Cluster.OkAsync("verify", Cluster["bids.bft"], "--show", "--json")));
+        Assert.Equal(10, (await Cluster.RunAsync("verify", Cluster["bids.bft"], "--order", new string('0', 64))).ExitCode);
+    }
+
+    [Fact]
+    public async Task A_topic_without_an_order_is_not_read_in_order()
+    {
+        BftResult result = await Cluster.RunAsync("subscribe", "plain", "--ordered");
+
+        Assert.NotEqual(0, result.ExitCode);
+        Assert.Contains("--ordered", result.Error, StringComparison.Ordinal);
+    }
+
+    private static IEnumerable<string?> PositionsOf(BftResult result) => result.Events
+        .Where(one => one.GetProperty("event").GetString() is "message" or "certified")
+        .Select(one => one.GetProperty("orderPosition").GetString());
+}
