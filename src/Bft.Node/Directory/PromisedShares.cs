@@ -9,10 +9,10 @@ namespace Bft.Node;
 internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster)
 {
     private readonly Dictionary<StreamLog, long> _counted = []; // bound: the streams of append-only topics
-    private readonly Dictionary<Account, long> _bytes = []; // bound: the pairs of organisations
+    private readonly Dictionary<Account, long> _bytes = []; // bound: two for each pair of organisations
     private volatile Account[] _stopped = [];
 
-    public long OwnBytesOf(Organisation owner) => _bytes.GetValueOrDefault(new Account(owner.Name, owner.Name));
+    public long OwnBytesOf(Organisation owner) => _bytes.GetValueOrDefault(new Account(owner.Name, owner.Name, IsOfOrders: false));
 
     /// <summary>Returns why a batch is not acked, or null if it may be. Any thread may call it.</summary>
     public ExceededLimit? WhyRefused(StreamHeader stream, Slot slot) =>
@@ -64,7 +64,9 @@ internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster
         return _bytes[account] >= ownership.Named(account.Owner)?.RetainBytes / parts;
     }
 
-    private Account AccountOf(StreamHeader stream) => new(cluster().Directory.OwnerOf(stream.Topic)?.Name, cluster().SenderOf(stream));
+    /// <summary>O1: the records of orders have accounts of their own, so that a message that fills a share still gets its position.</summary>
+    private Account AccountOf(StreamHeader stream) => new(
+        cluster().Directory.OwnerOf(stream.Topic)?.Name, cluster().SenderOf(stream), BuiltInTopics.OrderedBy(stream.Topic.Name) is not null);
 
-    private readonly record struct Account(string? Owner, string? Sender);
+    private readonly record struct Account(string? Owner, string? Sender, bool IsOfOrders);
 }

@@ -231,7 +231,8 @@ internal sealed class StorageShares(BatchStore store)
         return [.. streams.GroupBy(stream => RankOf(stream.Log.Header)).OrderByDescending(rank => rank.Key)
             .Select(rank => new CutOrder([.. rank], levels))];
 
-        bool CountsBySender(StreamHeader stream) => BuiltInTopics.IsMail(stream.Topic.Name) || IsGuest(stream.Publisher, owner, directory);
+        bool CountsBySender(StreamHeader stream) => BuiltInTopics.IsMail(stream.Topic.Name) || IsGuest(stream.Publisher, owner, directory)
+            || BuiltInTopics.OrderedBy(stream.Topic.Name) is not null;
 
         int RankOf(StreamHeader stream) =>
             BuiltInTopics.IsMail(stream.Topic.Name) ? MailRank : AsksForRetention(cluster, stream.Topic) ? 1 : 0;
