@@ -47,7 +47,18 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
         }
     }
 
-    public Task<TopicEnd> GetHeadAsync(Topic topic) => client.FindEndAsync(topic, options, cancellationToken);
+    public async Task<TopicEnd> GetHeadAsync(Topic topic)
+    {
+        TopicEnd end = await client.FindEndAsync(topic, options, cancellationToken).ConfigureAwait(false);
+        if (ClosedUpTo == 0 || topic != order.Topic)
+        {
+            return end;
+        }
+
+        HeadRound round = await new HeadCalls(client.Committees).GetRoundAsync(topic, cancellationToken).ConfigureAwait(false);
+        IEnumerable<StreamHeader> closed = round.Streams.Select(stream => stream.Header).Where(stream => SlotRun.IsPurged(stream, ClosedUpTo));
+        return end with { Closed = [.. closed.Select(stream => stream.Id)] };
+    }
 
     public async Task<IOrderFeed> OpenAsync(Cursor start, Cursor? end)
     {

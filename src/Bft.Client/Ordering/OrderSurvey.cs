@@ -31,15 +31,13 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
         CutReader reader = new(host, host.Chain) { OnRecord = (sender, record) => survey.Add(sender, record, entry.Wanted) };
         await using (reader.ConfigureAwait(false))
         {
-            long? slots = client.Cluster.MayRead(topic, client.Identity)
-                ? (await host.GetHeadAsync(topic).ConfigureAwait(false)).Positions.Positions.Values.Sum(at => (long)at.Next.Value)
-                : null;
+            TopicEnd? head = client.Cluster.MayRead(topic, client.Identity) ? await host.GetHeadAsync(topic).ConfigureAwait(false) : null;
             await reader.OpenAsync(null).ConfigureAwait(false);
             CutFinder cuts = reader.Cuts;
             long height = cuts.Height;
             ulong purgedUpTo = client.LastPurgeOf(topic)?.Counter ?? 0;
-            long ordered = cuts.Top?.Cut is { } top && top.PurgedUpTo >= purgedUpTo ? top.Frontier.Slots : 0;
-            long? waiting = slots < ordered ? 0 : slots - ordered;
+            FrontierSummary ordered = cuts.Top?.Cut is { } top && top.PurgedUpTo >= purgedUpTo ? top.Frontier : default;
+            long? waiting = head is null ? null : WaitingIn(head, isClosed: false) + WaitingIn(head, isClosed: true);
             bool hasWork = waiting > 0 || cuts.Top?.Cut.Replacement is not null || (hasWaited && waiting is null);
             for (long untilMs = host.NowMs + PatienceMs; hasWork && !hasWaited && cuts.Height == height && host.NowMs < untilMs;)
             {
@@ -48,6 +46,12 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
 
             Dictionary<PublicKey, DateTimeOffset?> times = await survey.FindTimesAsync(cancellationToken).ConfigureAwait(false);
             return survey.StatusOf(cuts, entry, waiting, isStalled: hasWork && cuts.Height == height, times);
+
+            long WaitingIn(TopicEnd end, bool isClosed)
+            {
+                long stored = end.Positions.Positions.Where(at => end.Closed.Contains(at.Key) == isClosed).Sum(at => (long)at.Value.Next.Value);
+                return Math.Max(0, stored - ordered.SlotsIn(isClosed, host.ClosedUpTo));
+            }
         }
     }
 
@@ -115,13 +119,23 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
     /// <summary>An orderer that runs during a stall shows that it waits, so the others are down or cut off.</summary>
     private string Explain(OrdererInfo[] orderers, int quorum)
     {
-        OrdererInfo[] silent = [.. orderers.Where(one => !(DateTimeOffset.UtcNow - one.LastRecord < Silence)
+        Topic records = CutReader.TopicOf(topic);
+        PublicKey[] barred = [.. orderers.Select(one => one.Key).Where(key => !client.Cluster.MayPublish(records, key))];
+        if (orderers.Length - barred.Length < quorum)
+        {
+            return PlainText.Escape($"It needs {quorum} of its {orderers.Length} orderers, but these keys are retired or have lost "
+                + $"their rights: {NamesOf(barred)}.");
+        }
+
+        OrdererInfo[] silent = [.. orderers.Where(one => !(DateTimeOffset.UtcNow - one.LastRecord < Silence) || barred.Contains(one.Key)
             || _latest.GetValueOrDefault(one.Key) is not { } record
             || (record is { State: OrdererState.Normal, Commit: null } && record.Call <= (record.Opening?.Vote.Term ?? 0)))];
-        string names = string.Join(", ", silent.Select(one => client.Cluster.NameOf(one.Key) ?? one.Key.ToString()[..8]));
+        string names = NamesOf(silent.Select(one => one.Key).Except(barred));
         int active = orderers.Length - silent.Length;
         return PlainText.Escape(active < quorum
             ? $"Only {active} of its {orderers.Length} orderers are at work, and it needs {quorum}. Start `bft order run` for {names}."
             : "Enough of its orderers are at work, but they have not agreed on a cut yet. Their logs say why.");
+
+        string NamesOf(IEnumerable<PublicKey> keys) => string.Join(", ", keys.Select(key => client.Cluster.NameOf(key) ?? key.ToString()[..8]));
     }
 }

@@ -87,6 +87,8 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
             await CheckHeadAsync().ConfigureAwait(false);
             if (EndsAtHead && _hasReachedHead)
             {
+                // A topic without streams has lost all that was ordered before its end was taken.
+                MoveTo(_head.Positions.Positions.Count == 0 ? _orderedAtHead : 0);
                 return TakeGap();
             }
 
@@ -290,13 +292,22 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
             return;
         }
 
-        long unknown = head.Where(at => !_passed.ContainsKey(at.Key)).Sum(at => (long)at.Value.Next.Value);
-        long known = _passed.Values.Where(run => !SlotRun.IsPurged(run.Stream, cut.PurgedUpTo)).Sum(run => (long)run.End.Value);
-        _hasReachedHead = unknown <= cut.Frontier.Slots - known
+        _hasReachedHead = CoversUnknownStreams(cut, isClosed: false) && CoversUnknownStreams(cut, isClosed: true)
             && head.All(at => !_passed.TryGetValue(at.Key, out SlotRun run) || run.End >= at.Value.Next);
 #if PLANTED
         _hasReachedHead |= Crypto.Planted.Is("order-reader-ends-short");
 #endif
+    }
+
+    /// <summary>B2: closed streams count apart, or their lost slots would stand for later ones that are not ordered yet.</summary>
+    private bool CoversUnknownStreams(Cut cut, bool isClosed)
+    {
+        long unknown = _head.Positions.Positions.Where(at => !_passed.ContainsKey(at.Key) && _head.Closed.Contains(at.Key) == isClosed)
+            .Sum(at => (long)at.Value.Next.Value);
+        long known = _passed.Values
+            .Where(run => !SlotRun.IsPurged(run.Stream, cut.PurgedUpTo) && SlotRun.IsPurged(run.Stream, host.ClosedUpTo) == isClosed)
+            .Sum(run => (long)run.End.Value);
+        return unknown <= cut.Frontier.SlotsIn(isClosed, host.ClosedUpTo) - known;
     }
 
     private async Task SubscribeAsync(bool hasWindow)

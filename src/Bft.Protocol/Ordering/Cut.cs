@@ -7,8 +7,18 @@ namespace Bft.Protocol.Ordering;
 /// <summary>O8: what a cut says about the frontier after it.</summary>
 /// <param name="Streams">The number of streams that have ordered slots and are not purged.</param>
 /// <param name="Slots">The number of those slots.</param>
+/// <param name="EraStart">B2: the first counter of the newest era that has such a stream.</param>
+/// <param name="EraSlots">The number of the slots in that era. Only these are sure to exist, because a restore can lose the others.</param>
 /// <param name="Digest">The hash of the list of those streams.</param>
-internal readonly record struct FrontierSummary(long Streams, long Slots, Digest Digest);
+internal readonly record struct FrontierSummary(long Streams, long Slots, ulong EraStart, long EraSlots, Digest Digest)
+{
+    /// <summary>Returns the number of slots in the streams that a restore has closed up to this counter, or in the others.</summary>
+    public long SlotsIn(bool isClosed, ulong closedUpTo)
+    {
+        long open = EraStart >= closedUpTo ? EraSlots : 0;
+        return isClosed ? Slots - open : open;
+    }
+}
 
 /// <summary>O9: the next charter, with the approvals of the present one.</summary>
 internal sealed record Replacement(Charter Charter, OrderVotes Approvals);
@@ -46,7 +56,7 @@ internal sealed record Cut(
 
     public long End => First + Runs.Sum(run => run.Count);
 
-    public int Length => (5 * 8) + (2 * Digest.Length) + 2 + (Runs.Count * SlotRun.Length) + 1
+    public int Length => (7 * 8) + (2 * Digest.Length) + 2 + (Runs.Count * SlotRun.Length) + 1
         + (Replacement is { } next ? next.Charter.Length + next.Approvals.Length : 0);
 
     public Digest Digest => _digest ??= Hash();
@@ -55,7 +65,7 @@ internal sealed record Cut(
     {
         Cut cut = new(
             reader.Number(), reader.Digest(), reader.Number(), reader.U64(),
-            new FrontierSummary(reader.Number(), reader.Number(), reader.Digest()),
+            new FrontierSummary(reader.Number(), reader.Number(), reader.U64(), reader.Number(), reader.Digest()),
             SlotRun.ReadAll(ref reader, order, RunsMax),
             reader.Flag() ? new Replacement(Charter.Read(ref reader), OrderVotes.Read(ref reader, OrderVoteKind.Approve)) : null);
         reader.Require(!reader.IsFailed && cut.Height > 0 && cut.Runs.All(run => run.Count <= SlotsMax)
@@ -93,6 +103,8 @@ internal sealed record Cut(
         writer.U64(PurgedUpTo);
         writer.U64((ulong)Frontier.Streams);
         writer.U64((ulong)Frontier.Slots);
+        writer.U64(Frontier.EraStart);
+        writer.U64((ulong)Frontier.EraSlots);
         writer.Digest(Frontier.Digest);
         SlotRun.WriteAll(ref writer, Runs);
         writer.U8(Replacement is null ? 0 : 1);

@@ -60,7 +60,11 @@ internal sealed class Frontier
             streams[run.Stream.Id] = run with { First = Sequence.Zero };
         }
 
-        FrontierSummary summary = new(streams.Count, streams.Values.Sum(run => run.Count), DigestOf(streams.Values, streams.Count));
+        ulong newest = streams.Values.Select(run => run.Stream.Incarnation.Counter).DefaultIfEmpty().Max();
+        ulong eraStart = newest - (newest % Incarnation.EraLength);
+        long eraSlots = streams.Values.Where(run => run.Stream.Incarnation.Counter >= eraStart).Sum(run => run.Count);
+        FrontierSummary summary = new(
+            streams.Count, streams.Values.Sum(run => run.Count), eraStart, eraSlots, DigestOf(streams.Values, streams.Count));
         return new Frontier(streams.ToImmutable(), new Cut(Height + 1, _digest, Cut?.End ?? 0, purgedUpTo, summary, runs, replacement));
     }
 

@@ -140,10 +140,10 @@ internal sealed class OrderVoter(OrderRecord own, ISigner signer, OrderLog log, 
             {
                 Commit(proposed.Cut);
             }
-            else if (isLeading && mayPropose && proposed.Cut.Height == log.Cuts.Height)
+            else if (isLeading && mayPropose && proposed.Cut.Height == log.Cuts.Height && NewCut() is var next && HasEffect(next))
             {
                 // The leader's commit is its proposal.
-                Commit(NewCut());
+                Commit(next);
             }
         }
 
@@ -227,8 +227,11 @@ internal sealed class OrderVoter(OrderRecord own, ISigner signer, OrderLog log, 
         // An opening may repeat a lock on slots that this orderer can never see.
         ulong lostUpTo = isOpening ? Math.Max(backlog.PurgedUpTo, ClosedUpTo) : 0;
         return cut.Height == log.Frontier.Height + 1 && backlog.Allows(cut, log.Frontier, lostUpTo) && log.Follows(cut)
-            && (cut.Replacement is not { } next || IsApproved(next));
+            && (isOpening || HasEffect(cut)) && (cut.Replacement is not { } next || IsApproved(next));
     }
+
+    /// <summary>Each cut costs every orderer a record, and a leader without work is never replaced.</summary>
+    private bool HasEffect(Cut cut) => cut.End > cut.First || cut.PurgedUpTo > log.Frontier.PurgedUpTo || cut.Replacement is not null;
 
     private bool IsApproved(Replacement next) =>
 #if PLANTED

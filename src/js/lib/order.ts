@@ -79,6 +79,8 @@ async function readVotedCut(reader: Reader, earlierCharters: number) {
   reader.u64();
   reader.sequence();
   reader.sequence();
+  reader.u64();
+  reader.sequence();
   reader.id();
   const runs = readList(reader, reader.u16(), 0, 512, () => readRun(reader));
   const end = runs.reduce((sum, run) => sum + run.end - run.first, first);

@@ -69,6 +69,38 @@ public sealed class OrderRuleTests
         Assert.Equal(height, proposals.Of(default, 0, 0)!.Cut.Height);
     }
 
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(1, true)]
+    public void O2_a_cut_after_the_opening_must_have_an_effect(int runs, bool commits)
+    {
+        Orderer orderer = new(First, Keys[1], [], 0);
+        Frontier one = orderer.Frontier.Extend([], 0, null);
+        Cut two = one.Extend([.. Enumerable.Repeat(RunOf(1, 1), runs)], 0, null).Cut!;
+        OrderVote accept = new(OrderVoteKind.Accept, 0, 0, 1, one.Cut!.Digest, Proposals.AnchorOf(default, 0));
+        OrderRecord opening = new(First.Genesis.Id) { Proposal = one.Cut, Opening = SignAll(First, accept) };
+        VotedCut proposal = new(two, First.Sign(new OrderVote(OrderVoteKind.Commit, 0, 0, 2, two.Digest), Keys[0]));
+        OrderRecord next = new(First.Genesis.Id) { Final = Sign(First, one.Cut), Commit = proposal };
+
+        orderer.OnSlots(RunOf(1, 1).Stream, new Sequence(1), Ancestor.None, 0);
+        Assert.Equal(0, orderer.OnRecords(Keys[0].PublicKey, default, [opening.Encode(), next.Encode()]));
+
+        Assert.Equal(commits, orderer.Step(0).Publish is [{ Commit: not null }]);
+    }
+
+    [Fact]
+    public void O8_the_slots_of_closed_streams_count_apart()
+    {
+        const ulong ClosedUpTo = Incarnation.EraLength - 1;
+        SlotRun later = RunOf(1, 2) with { Stream = new StreamHeader(default, default, Bids, new Incarnation(ClosedUpTo + 9, 0)) };
+        Frontier before = new Frontier(First.Genesis.Id).Extend([RunOf(1, 5)], 0, null);
+        FrontierSummary after = before.Extend([later], 0, null).Cut!.Frontier;
+
+        Assert.Equal(5, before.Cut!.Frontier.SlotsIn(isClosed: false, 0));
+        Assert.Equal(0, before.Cut.Frontier.SlotsIn(isClosed: false, ClosedUpTo));
+        Assert.Equal((5, 2), (after.SlotsIn(isClosed: true, ClosedUpTo), after.SlotsIn(isClosed: false, ClosedUpTo)));
+    }
+
     [Fact]
     public void O2_a_long_deleted_history_takes_several_cuts()
     {

@@ -15,6 +15,9 @@ internal sealed record TopicEnd(Cursor Positions, IReadOnlyList<UnconfirmedTip> 
     public ulong PurgedUpTo { get; init; }
 
     public bool IsAfterRestore { get; init; }
+
+    /// <summary>B2: the streams that a restore has closed. Only the host of an order looks for them.</summary>
+    public HashSet<StreamId> Closed { get; init; } = [];
 }
 
 /// <summary>R9: settles the tips that fewer than f + 1 witnesses have reached, before a topic's end is named.</summary>
