@@ -145,7 +145,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 Note(LogLevel.Warning, $"Waiting for the order of '{stalled.Topic}', which is stalled. {stalled.Reason}");
                 break;
             case SlotsSkipped { IsOfOrder: true } skipped:
-                Warn($"Skipped batches {skipped.First} to {skipped.Floor.Preceding} of the order: the witnesses no longer have them.");
+                Warn($"Skipped batches {skipped.First} to {skipped.Floor.Preceding} of the order: they, or their positions, are deleted.");
                 OnSkipped(skipped);
                 break;
             case SlotsSkipped skipped:

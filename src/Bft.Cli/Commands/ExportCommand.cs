@@ -68,9 +68,11 @@ internal static class ExportCommand
         await using Connection connection = Connection.OpenToRead(session);
         Topic topic = connection.ReadableTopic(session.Get(TopicName));
         options = await StartOptions.WithPositionsAsync(session, connection, topic, options);
-        if (!options.Ordered && !session.Get(NoOrder) && !session.Get(NoHeads) && StartOptions.GivenIn(session) is null)
+        bool hasSkipped = false;
+        if (!options.Ordered && !session.Get(NoOrder) && !session.Get(NoHeads) && StartOptions.GivenIn(session) is null
+            && await HasWorkingOrderAsync(session, connection, topic))
         {
-            options = options with { Ordered = await HasWorkingOrderAsync(session, connection, topic) };
+            options = options with { Ordered = true, OnSkipped = _ => hasSkipped = true };
         }
 
         TopicExport run = new(connection.Client) { IncludesHeads = !session.Get(NoHeads) };
@@ -79,6 +81,11 @@ internal static class ExportCommand
             // Opening a named pipe waits for its reader, and cannot be cancelled.
             using PendingFile? file = isPiped ? null : await Task.Run(() => new PendingFile(path)).WaitAsync(session.Interrupted);
             await WriteAsync(session, connection, run, topic, options, file?.Stream ?? new BufferedStream(StandardOutput.Open(), 64 * 1024));
+            CommandException.ThrowIf(
+                hasSkipped && run.WhyNoHeads is not null,
+                "the export lacks messages whose positions in the order are deleted. Use --no-order to get all messages, or --ordered "
+                    + "for those with a position.",
+                ExitCode.Invalid);
             file?.Complete();
         }
         catch (Exception error) when (error is not ClosedOutputException && FileProblem.Is(error))

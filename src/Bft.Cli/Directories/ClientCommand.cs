@@ -71,7 +71,7 @@ internal static class ClientCommand
             },
             new Subcommand("rotate", "Give a client a new key. It keeps its name, rights, mailbox and groups.", RotateAsync)
             {
-                Takes = [NameOrFile, From, Out, .. DirectoryRun.ToChange],
+                Takes = [NameOrFile, From, Out, DirectoryRun.Yes, .. DirectoryRun.ToChange],
                 Examples = """
                     Examples:
                       bft client rotate --from alice-new.yaml
@@ -85,7 +85,7 @@ internal static class ClientCommand
                 "remove", "Remove a client for ever, and delete its mailbox.",
                 DirectoryRun.Changing((session, edit) => edit.RemoveClient(session.Get(Name))))
             {
-                Takes = [Name, .. DirectoryRun.ToChange],
+                Takes = [Name, DirectoryRun.Yes, .. DirectoryRun.ToChange],
                 Examples = "Examples:\n  bft client remove bob\n\nWhat the client has published stays, under its name.",
             },
         };

@@ -19,7 +19,7 @@ internal static class DirectoryRun
     public static Option<bool> DryRun { get; } =
         new("--dry-run") { Description = "Check the change and show it, but do not make it." };
 
-    public static Option<bool> Yes { get; } = new("--yes", "-y") { Description = "Delete messages without asking." };
+    public static Option<bool> Yes { get; } = new("--yes", "-y") { Description = "Do not ask before a step that cannot be taken back." };
 
     public static Option[] ToRead => [Options.Cluster, Options.Identity, Timeout, .. HostOptions.OfClient];
 
@@ -61,6 +61,9 @@ internal static class DirectoryRun
                 await ConfirmAsync(session, doomed, word(session, edit));
             }
 
+            CommandException.ThrowIf(
+                edit.RetiresOrderer && !session.Get(Yes) && !await Question.AskForAsync(session, "Type 'retire' to go on:", "retire"),
+                "that was not confirmed, so nothing was changed. Scripts pass --yes.");
             string[] shown = [.. edit.Notes];
             DirectoryResult result = await CallAsync(
                 session, connection, stop => directory.ApplyAsync(edit, stop),

@@ -13,6 +13,7 @@ namespace Bft.Cli.Proofs;
 internal sealed class OrderReport(Session session, ClusterFile cluster)
 {
     private readonly OrderedDictionary<Digest, Part> _orders = []; // bound: the orders that the owners' admins have signed
+    private bool _isOnOwnersWord;
 
     public static Option<string?> Expected { get; } = new("--order")
     {
@@ -35,7 +36,11 @@ internal sealed class OrderReport(Session session, ClusterFile cluster)
         }
 
         // The directory's own word wins over an admin's signature, because the owner can sign any number of orders.
-        Digest? named = expected ?? cluster.OrderOf(topic);
+        Digest? named = expected ?? cluster.Directory.Promises.OrderOf(topic.Name) ?? cluster.OrderOf(topic);
+        _isOnOwnersWord |= named is null;
+        CommandException.ThrowIf(
+            named == default(Digest) && expected is null,
+            "the topic's owner has promised two different orders. Pass the id that you rely on as --order.", ExitCode.Invalid);
         bool isOwners = cluster.Directory.ManagedBy(order.Admin) is { } managed && managed == cluster.Directory.OwnerOf(topic);
         CommandException.ThrowIf(
             named is null ? !isOwners : named != order.Id,
@@ -61,7 +66,11 @@ internal sealed class OrderReport(Session session, ClusterFile cluster)
             say($"  The file has {positions} in the order {order.Id} of {topic}.");
             string replaced = order.Replacements == 0 ? "" : ", or of the orderers that have handed over to them";
             say($"  Each position is signed by a quorum of {OrderCommand.NamesOf(cluster, order.Orderers)}{replaced}.");
-            if (order.Orderers.Any(key => cluster.NameOf(key) is null))
+            if (_isOnOwnersWord)
+            {
+                say("  The topic's owner could sign for other orders too. To rule those out, use --directory or --order.");
+            }
+            else if (order.Orderers.Any(key => cluster.NameOf(key) is null))
             {
                 say("  To name those keys, use --directory.");
             }

@@ -72,6 +72,13 @@ internal static class StartOptions
     /// <exception cref="CommandException">A position does not name exactly one stream of the topic, or lies beyond its end.</exception>
     public static async Task<SubscriptionOptions> WithPositionsAsync(Session session, Connection connection, Topic topic, SubscriptionOptions options)
     {
+        if (options.StartAtPosition is { Batch: > 0 and var batch })
+        {
+            OrderStatus order = await connection.Client.Orders.GetStatusAsync(topic.Name, session.Interrupted);
+            long end = order.OrderedBatches + (order.WaitingBatches ?? 0);
+            CommandException.ThrowIf(batch > end, $"--from: the order's next batch is {end}, so it has no batch {batch}.");
+        }
+
         if (options.Ordered || PositionsIn(session) is not { Length: > 0 } positions)
         {
             return options;

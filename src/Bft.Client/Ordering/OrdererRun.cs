@@ -92,10 +92,13 @@ internal sealed class OrdererRun
             Task first = await Task.WhenAny([.. tasks, publisher.Completion]).ConfigureAwait(false);
             await ending.CancelAsync().ConfigureAwait(false);
             await Task.WhenAll(tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (stopping.IsCancellationRequested && hasRead.Task.IsCompleted && !tasks[2].IsFaulted)
+            if (hasRead.Task.IsCompleted && tasks[2].Exception?.InnerException is null or PublishException)
             {
                 using CancellationTokenSource soon = new(options.DisposeTimeout);
                 _orderer.Resign();
+
+                // The votes of an ended order stay for ever, because its owner could bring it back. A checkpoint makes them small.
+                _orderer.NeedsCheckpoint = true;
                 await ((Task)StepOnceAsync(publisher, soon.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 

@@ -147,14 +147,13 @@ public sealed class OrdererService(BftClient client)
         ClusterFile cluster = client.Cluster;
         int part = Math.Max(1, ((cluster.Edge.PerKeyMax ?? 128) - CallsPerTopic) / CallsPerTopic / Math.Max(1, cluster.Directory.Organisations.Count));
         TopicOrder[] named = [.. cluster.Directory.Orders.Where(order => order.Keys.Contains(client.Identity))];
-        Dictionary<Digest, TopicOrder> chosen = named.Where(order => MayJoin(cluster, folder, order))
-            .GroupBy(order => cluster.Directory.OwnerOf(order.Genesis.Topic))
+        Dictionary<Digest, TopicOrder> chosen = named.GroupBy(order => cluster.Directory.OwnerOf(order.Genesis.Topic))
             .SelectMany(orders => orders.OrderBy(order => order.Genesis.Charter.Serial).Take(part)).ToDictionary(order => order.OrderId);
         foreach (TopicOrder order in named.Where(order => !chosen.ContainsKey(order.OrderId) && !_declined.Contains(order.OrderId)))
         {
-            client.Notify(OrdererNotice.Of(order.Name, MayJoin(cluster, folder, order)
-                ? $"This orderer leaves the topic out, because it has room for {part} of each organisation. Raise edge.perKeyMax in cluster.yaml."
-                : "This orderer leaves the topic out, because it is append-only and has had another order."));
+            client.Notify(OrdererNotice.Of(
+                order.Name,
+                $"This orderer leaves the topic out, because it has room for {part} of each organisation. Raise edge.perKeyMax in cluster.yaml."));
         }
 
         _declined = [.. named.Select(order => order.OrderId).Except(chosen.Keys)];
@@ -173,11 +172,6 @@ public sealed class OrdererService(BftClient client)
 
     private static string FolderOf(string folder, TopicOrder order) =>
         Path.Combine(folder, DataFolders.NameOf(order.Name), order.OrderId.ToString()[..32]);
-
-    /// <summary>O1: the owner of an append-only topic must not get a second order from the same orderers.</summary>
-    private static bool MayJoin(ClusterFile cluster, string folder, TopicOrder order) =>
-        cluster.EnforcedPromiseOf(order.Genesis.Topic) is null || Directory.Exists(FolderOf(folder, order))
-        || !Directory.Exists(Path.GetDirectoryName(FolderOf(folder, order)));
 
     private async Task StopAsync(Digest order)
     {

@@ -99,9 +99,12 @@ public sealed class ClusterDirectory
         EntriesOf(Ownership.OwnerOf(BuiltInTopics.Progress + name)?.Name)?.Find(EntryKind.Group, name) as DirectoryGroup;
 
     /// <summary>O1: an order counts only beside its topic's own entry, so that <c>topicsMax</c> bounds the orders too.</summary>
+    /// <remarks>An append-only topic has only the order that its promise names.</remarks>
     internal TopicOrder? OrderOf(string topic) =>
         EntriesOf(Ownership.OwnerOf(topic)?.Name) is { } entries && entries.Find(EntryKind.Topic, topic) is DirectoryTopic
-            ? entries.Find(EntryKind.Order, topic) as TopicOrder
+        && entries.Find(EntryKind.Order, topic) is TopicOrder order
+        && (Promises.OrderOf(topic) is { } promised ? promised == order.OrderId : !Promises.Made.ContainsKey(new Topic(topic)))
+            ? order
             : null;
 
     internal IEnumerable<TopicOrder> Orders => All<TopicOrder>().Where(order => OrderOf(order.Name) is not null);

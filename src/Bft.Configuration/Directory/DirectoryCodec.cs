@@ -88,6 +88,11 @@ internal static class DirectoryCodec
                 break;
             case TopicPromise promise:
                 writer.Numbers(SecondsOf(promise.Promise.Age));
+                if (BuiltInTopics.OrderedBy(promise.Name) is not null)
+                {
+                    writer.Digest(promise.Order);
+                }
+
                 break;
             default:
                 break;
@@ -115,7 +120,10 @@ internal static class DirectoryCodec
             EntryKind.RetiredKey => new RetiredKey(name, reader.PublicKey(), reader.Signature()),
             EntryKind.Purge => new TopicPurge(name),
             EntryKind.Closing => new TopicClosing(name),
-            EntryKind.Promise => new TopicPromise(name, new AppendOnlyPromise(version, ReadAge(ref reader))),
+            EntryKind.Promise => new TopicPromise(name, new AppendOnlyPromise(version, ReadAge(ref reader)))
+            {
+                Order = BuiltInTopics.OrderedBy(name) is null ? default : reader.Digest(),
+            },
             EntryKind.Consumers => new TopicConsumers(name, ReadList(ref reader, TopicConsumers.CountMax, ReadName)),
             EntryKind.Order when OrderGenesis.Read(ref reader) is { } genesis => new TopicOrder(
                 name, genesis, Charter.Read(ref reader),

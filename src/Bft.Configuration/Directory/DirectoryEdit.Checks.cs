@@ -259,6 +259,7 @@ public sealed partial class DirectoryEdit
         if (client is not null)
         {
             Put(new RetiredKey(client.Name, client.Key, client.Proof));
+            NoteRetiredOrderer(client);
         }
     }
 

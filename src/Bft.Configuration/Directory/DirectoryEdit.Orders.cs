@@ -15,6 +15,9 @@ public sealed partial class DirectoryEdit
     /// <summary>The time at which the edit began. It tells two orders of one topic apart.</summary>
     internal long ClockMs { get; init; }
 
+    /// <summary>Whether the edit retires the key of an orderer, so that its admin should confirm it.</summary>
+    internal bool RetiresOrderer { get; private set; }
+
     /// <summary>Gives a topic one order for all readers, or asks its orderers to hand over to others.</summary>
     /// <remarks>The topic needs an entry of its own. Its orderers may read it.</remarks>
     /// <param name="topic">The topic's name.</param>
@@ -29,11 +32,19 @@ public sealed partial class DirectoryEdit
             : "An ordered topic needs a cluster whose messageBytesMax is at least 512 KiB.");
         TopicOrder? before = FindOrder(topic);
         PublicKey[] keys = orderers is null && before is not null ? [.. before.Wanted.Orderers] : KeysOf(orderers ?? DefaultOrderers());
-        if (before?.Wanted.Orderers.SequenceEqual(keys) == true)
+        Refuse(Cluster.Directory.Promises.OrderOf(topic) is { } promised && promised != before?.OrderId
+            ? $"The topic '{topic}' is append-only, and has had another order."
+            : null);
+        if (before?.Wanted.Orderers.SequenceEqual(keys) != true)
         {
-            return;
+            SetCharter(topic, before, keys);
         }
 
+        PromiseOrderIfAppendOnly(topic);
+    }
+
+    private void SetCharter(string topic, TopicOrder? before, PublicKey[] keys)
+    {
         Charter charter = new(Math.Max(ClockMs, (before?.Wanted.Serial ?? 0) + 1), keys);
         PublicKey[] former = [.. before?.Keys.Except(keys) ?? []];
         Refuse(former.Length <= TopicOrder.FormerMax ? null : $"'{topic}' has too many former orderers. Run `bft order finish` first.");
@@ -42,11 +53,6 @@ public sealed partial class DirectoryEdit
         if (keys.Length < 4)
         {
             Note($"'{topic}' has fewer than four orderers, so its readers must trust each of them.");
-        }
-
-        if (before is null && Cluster.EnforcedPromiseOf(new Topic(topic)) is { } promise)
-        {
-            PromiseRecords(topic, promise.Age);
         }
     }
 
@@ -62,7 +68,7 @@ public sealed partial class DirectoryEdit
     {
         if (FindOrder(topic) is { } before)
         {
-            Refuse(Cluster.EnforcedPromiseOf(new Topic(topic)) is null ? null : $"The topic '{topic}' is append-only, so its order cannot end.");
+            Refuse(Cluster.Directory.Promises.OrderOf(topic) is null ? null : $"The topic '{topic}' is append-only, so its order cannot end.");
             SetOrder(before, new Removal(EntryKind.Order, topic));
         }
     }
@@ -86,11 +92,41 @@ public sealed partial class DirectoryEdit
         }
     }
 
-    /// <summary>A1: whoever could purge the order's records could hide the order.</summary>
-    private void PromiseRecords(string topic, TimeSpan? age)
+    private void PromiseOrderIfAppendOnly(string topic)
     {
-        _promises.Add(new TopicPromise(BuiltInTopics.Order + topic, new AppendOnlyPromise(AppendOnlyPromise.Unconfirmed, age)));
-        _replay.Add(later => later.PromiseRecords(topic, age));
+        AppendOnlyPromise? promise =
+            _promises.Find(one => one.Name == topic)?.Promise ?? Cluster.Directory.Promises.Made.GetValueOrDefault(new Topic(topic));
+        if (promise is not null)
+        {
+            PromiseOrder(topic, promise.Age);
+        }
+
+        _replay.Add(later => later.PromiseOrderIfAppendOnly(topic));
+    }
+
+    /// <summary>O1: this comes before the topic's own promise, from which on no other order counts.</summary>
+    private void PromiseOrder(string topic, TimeSpan? age)
+    {
+        if (FindOrder(topic) is { } order)
+        {
+            string records = BuiltInTopics.Order + topic;
+            _promises.RemoveAll(one => one.Name == records);
+            _promises.Insert(0, new TopicPromise(records, new AppendOnlyPromise(AppendOnlyPromise.Unconfirmed, age)) { Order = order.OrderId });
+        }
+    }
+
+    /// <summary>A retired key cannot vote any more, not even for its own replacement.</summary>
+    private void NoteRetiredOrderer(DirectoryClient client)
+    {
+        foreach (TopicOrder order in Cluster.Directory.Orders.Where(order => order.Keys.Contains(client.Key)))
+        {
+            Note($"This key of {client.Name} is an orderer of '{order.Name}'. Unless it is stolen, have the topic's owner replace it "
+                + "first with `bft topic edit --orderers`. An order that loses its quorum cannot be continued.");
+
+            // Any organisation can name any key, and must not hold up the removal of an ordinary client by that.
+            RetiresOrderer |= Cluster.Directory.OwnerOf(order.Genesis.Topic)?.Name == Organisation.Name
+                || client.Name.StartsWith(OrdererName, StringComparison.Ordinal);
+        }
     }
 
     /// <summary>An organisation must not get more of the votes by adding clients.</summary>

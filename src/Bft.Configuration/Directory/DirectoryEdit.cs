@@ -149,10 +149,7 @@ public sealed partial class DirectoryEdit
         Refuse(WhyNot(promise) ?? Cluster.WhyNoPromise(Organisation, promise));
         Refuse(entry.RetainBytes is null ? null : $"An append-only topic has no limit in bytes. Remove the retainBytes of '{topic}'.");
         _promises.Add(promise);
-        if (FindOrder(topic) is not null)
-        {
-            PromiseRecords(topic, entry.RetainAge);
-        }
+        PromiseOrder(topic, entry.RetainAge);
 
         _replay.Add(later =>
         {

@@ -172,6 +172,9 @@ internal sealed record TopicPurge(string Name) : CounterEntry(Name)
 /// <summary>A1: makes a topic append-only. Its record's version is the promise's counter.</summary>
 internal sealed record TopicPromise(string Name, AppendOnlyPromise Promise) : CounterEntry(Name)
 {
+    /// <summary>O1: the promise for an order's records names that order.</summary>
+    public Digest Order { get; init; }
+
     public DirectoryRecord Record => new(this, Promise.FirstCounter);
 
     internal override EntryId Id => new(EntryKind.Promise, Name);

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Bft.Crypto;
 using Bft.Protocol.Model;
 
 namespace Bft.Configuration;
@@ -17,6 +18,9 @@ internal sealed record Promises(
         ImmutableSortedDictionary<Topic, AppendOnlyPromise>.Empty,
         ImmutableSortedDictionary<StreamId, Sequence>.Empty);
 
+    /// <summary>O1: the order that each topic of records is promised to. It is all zeros if the owner has promised two.</summary>
+    private ImmutableSortedDictionary<Topic, Digest> Orders { get; init; } = ImmutableSortedDictionary<Topic, Digest>.Empty;
+
     public IEnumerable<Slot> Tips => Slots.Select(slot => new Slot(slot.Key, slot.Value));
 
     public static AdminPart NoteOf(IEnumerable<TopicPromise> promises, params Slot[] slots) =>
@@ -25,6 +29,10 @@ internal sealed record Promises(
     /// <summary>Returns the slot of a stream from which on it may have promises that are not known.</summary>
     public Sequence NextOf(StreamId stream) => Slots.TryGetValue(stream, out Sequence last) ? last.Following : default;
 
+    /// <summary>Returns the only order that a topic can have, or null if there is no such promise.</summary>
+    public Digest? OrderOf(string topic) =>
+        Ownership.WhyNoOrder(topic) is null && Orders.TryGetValue(new Topic(BuiltInTopics.Order + topic), out Digest order) ? order : null;
+
     public Promises With(AdminPart note)
     {
         TopicPromise[] all = [.. note.Records.Select(record => record.Entry).OfType<TopicPromise>()];
@@ -32,12 +40,19 @@ internal sealed record Promises(
         return new Promises(
             all.Select(one => one with { Promise = one.Promise with { FirstCounter = AppendOnlyPromise.Unconfirmed } }).Aggregate(Made, Merge),
             all.Where(one => one.Promise.IsConfirmed).Aggregate(Confirmed, Merge),
-            Slots.SetItems(later.Select(tip => KeyValuePair.Create(tip.Stream, tip.Sequence))));
+            Slots.SetItems(later.Select(tip => KeyValuePair.Create(tip.Stream, tip.Sequence))))
+        {
+            Orders = all.Where(one => BuiltInTopics.OrderedBy(one.Name) is not null).Aggregate(Orders, MergeOrder),
+        };
     }
 
-    public IEnumerable<AdminPart> Save() => Made.Concat(Confirmed).Select(one => new TopicPromise(one.Key.Name, one.Value))
+    public IEnumerable<AdminPart> Save() => Made.Concat(Confirmed)
+        .Select(one => new TopicPromise(one.Key.Name, one.Value) { Order = Orders.GetValueOrDefault(one.Key) })
         .Chunk(AdminPart.RecordsMax).Select(promises => NoteOf(promises))
         .Concat(Tips.Chunk(1024).Select(slots => NoteOf([], slots)));
+
+    private static ImmutableSortedDictionary<Topic, Digest> MergeOrder(ImmutableSortedDictionary<Topic, Digest> known, TopicPromise next) =>
+        known.SetItem(new Topic(next.Name), known.GetValueOrDefault(new Topic(next.Name), next.Order) == next.Order ? next.Order : default);
 
     private static ImmutableSortedDictionary<Topic, AppendOnlyPromise> Merge(
         ImmutableSortedDictionary<Topic, AppendOnlyPromise> known, TopicPromise next) =>

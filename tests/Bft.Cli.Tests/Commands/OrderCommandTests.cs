@@ -27,6 +27,19 @@ public sealed class OrderCommandTests(RunningCluster running) : IClassFixture<Ru
         Assert.Equal(["1:0"], PositionsOf(await Cluster.OkAsync("verify", Cluster["late.receipt"], "--order", order, "--show", "--json")));
         Assert.Equal(["0:0", "1:0"], PositionsOf(await Cluster.OkAsync("verify", Cluster["bids.bft"], "--show", "--json")));
         Assert.Equal(10, (await Cluster.RunAsync("verify", Cluster["bids.bft"], "--order", new string('0', 64))).ExitCode);
+        Assert.Equal(1, (await Cluster.RunAsync("subscribe", "bids", "--ordered", "--from", "3")).ExitCode);
+
+        // The key is kept, unless its admin confirms that the order may stop.
+        BftResult rotated = await Cluster.RunAsync("client", "rotate", "orderer");
+        Assert.Contains("is an orderer of 'bids'", rotated.Error, StringComparison.Ordinal);
+
+        // An export does not leave out stored messages because their cuts are gone.
+        await Cluster.OkAsync("publish", "bids", "later", "--ordered");
+        await Cluster.OkAsync("topic", "purge", "$bft/order/bids", "--yes");
+        await Cluster.OkAsync("publish", "bids", "last", "--ordered");
+        BftResult partial = await Cluster.RunAsync("export", "bids", "--out", Cluster["part.bft"]);
+        Assert.Contains("--no-order", partial.Error, StringComparison.Ordinal);
+        Assert.Equal((1, 10), (rotated.ExitCode, partial.ExitCode));
     }
 
     [Fact]

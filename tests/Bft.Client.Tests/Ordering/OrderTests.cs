@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Bft.Configuration;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -127,6 +128,10 @@ public sealed class OrderTests : DirectoryCluster
         BftClient orderer = _orderers["a@acme"];
         await PlaceAsync(Listed, "old", 3);
         await ChangeAsync(edit => edit.PurgeTopic(Bids));
+        await UntilAsync(async () => (await Listed.Orders.GetStatusAsync(Bids, Token)).OrderedBatches == 3);
+        List<SlotsSkipped> purged = [];
+        Assert.Empty(await ReadAsync(Listed, Bids, InOrder with { StartAtPosition = new OrderPosition(1), OnSkipped = purged.Add }));
+        Assert.Equal((1UL, 3UL), (Assert.Single(purged).First.Value, purged[0].Floor.Value));
         await running.DisposeAsync();
         await using Running again = new(Token);
         OrdererService service = again.Start(orderer);
@@ -169,6 +174,57 @@ public sealed class OrderTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task O1_an_append_only_topic_has_only_the_order_that_its_promise_names()
+    {
+        await LimitShareAsync();
+        await using Running running = await BeginAsync("a@acme");
+        await PlaceAsync(Listed, "trial", 1);
+        TopicOrder trial = Acme.Cluster.Directory.OrderOf(Bids)!;
+        await ChangeAsync(edit => edit.RemoveTopic(Bids));
+        await OpenAsync(Bids);
+        await ChangeAsync(edit => edit.MakeAppendOnly(Bids));
+        await SetOrderersAsync("a@acme");
+        Assert.Equal(new OrderPosition(0), (await PlaceAsync(Listed, "real", 1))[0].Position);
+
+        // A4: the message that fills the share still gets its position.
+        await PublishAsync(await AddAsync("alice@acme"), Bids, Convert.ToHexString(RandomNumberGenerator.GetBytes(150_000)));
+        Assert.Equal(2, (await ReadAsync(Listed, Bids, InOrder)).Length);
+
+        // The owner's tool refuses each of these steps.
+        await PublishRawAsync(Acme, "acme", trial);
+        await Assert.ThrowsAsync<OrderException>(() => ReadAsync(Listed, Bids, InOrder));
+        await PublishRawAsync(Acme, "acme", new Removal(EntryKind.Order, Bids));
+        await Assert.ThrowsAsync<DirectoryException>(() => SetOrderersAsync("a@acme"));
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task D8_an_orderer_that_fills_the_share_loses_only_its_own_records()
+    {
+        await LimitShareAsync();
+        await using Running running = await BeginAsync(["a@acme", "b@acme", "c@acme", "d@acme"], runningCount: 3);
+        await PlaceAsync(Listed, "kept", 3);
+        string records = CutReader.TopicOf(new Topic(Bids)).Name;
+        string[] junk = [.. Enumerable.Range(0, 30).Select(_ => Convert.ToHexString(RandomNumberGenerator.GetBytes(10_000)))];
+
+        await PublishAsync(_orderers["d@acme"], records, junk);
+        await UntilAsync(async () => (await ReadAsync(Listed, records)).Count(junk.Contains) < 10);
+
+        Assert.Equal(["kept 0", "kept 1", "kept 2"], await ReadAsync(Listed, Bids, InOrder));
+    }
+
+    [Fact]
+    public void O1_two_promises_for_different_orders_leave_neither()
+    {
+        TopicPromise first = new(BuiltInTopics.Order + Bids, new AppendOnlyPromise(1, null)) { Order = Crypto.Sha256.Hash([1]) };
+        Promises one = Promises.None.With(Promises.NoteOf([first, first]));
+        Promises two = one.With(Promises.NoteOf([first with { Order = Crypto.Sha256.Hash([2]) }]));
+
+        Assert.Equal(first.Order, one.Save().Aggregate(Promises.None, (known, note) => known.With(note)).OrderOf(Bids));
+        Assert.Equal(default(Crypto.Digest), two.With(Promises.NoteOf([first])).OrderOf(Bids));
+    }
+
+    [Fact]
     [Trait("Category", "CI")]
     public async Task O6_without_a_quorum_readers_wait_and_say_why_and_all_else_goes_on()
     {
@@ -197,6 +253,9 @@ public sealed class OrderTests : DirectoryCluster
         Assert.Empty(await ReadAsync(Listed, Bids, InOrder));
         Assert.Equal(new OrderPosition(2), (await PlaceAsync(Listed, "new", 1))[0].Position);
     }
+
+    private Task LimitShareAsync() =>
+        RestartAsync(text => text.Replace("{name: \"acme\",", "{name: acme, retainBytes: 100KB,", StringComparison.Ordinal));
 
     private Task<Running> BeginAsync(params string[] orderers) => BeginAsync(orderers, orderers.Length);
 
