@@ -347,7 +347,7 @@ internal sealed class OrdersRun
 
         PublicKey[] shuffled = [.. keys];
         Random.Shuffle(shuffled);
-        return new Charter(NowMs + 1, shuffled);
+        return new Charter(Math.Max(NowMs, Wanted?.Serial ?? 0) + 1, shuffled);
     }
 
     private PublicKey NewKey(bool isFaulty)
