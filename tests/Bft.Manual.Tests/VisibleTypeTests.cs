@@ -9,9 +9,9 @@ public sealed class VisibleTypeTests
         AppendOnlyPromise ApprovalTerms BftException ClusterId ClusterLimits Committee CommitteeChange CommitteeMember CommitteeReport
         CommitteeSize CommitteeSurvey CryptoLibraryException Cursor CursorPosition DecodeError DecodedMessage Digest
         DiskException Ed25519 Ed25519Signer Epoch Evidence EvidenceKind EvidenceVerifier ISigner Incarnation
-        JournalDamageException KeyFile KeyFileException KeyPermissions Message MessageHeader ProposalFate ProvenMessage
+        JournalDamageException KeyFile KeyFileException KeyPermissions Message MessageHeader OrderPosition ProposalFate ProvenMessage
         PublicKey Receipt ReceiptVerifier RefusalReason RejectReason RejectSentence SecretBytes Sequence Signature Slot
-        StatusFrame StreamHeader StreamId StreamStatus Topic VerifiedCertificate VerifiedEvidence VerifiedReceipt Votes
+        StatusFrame StreamHeader StreamId StreamStatus Topic VerifiedCertificate VerifiedEvidence VerifiedOrder VerifiedReceipt Votes
         WitnessIndex WitnessSet WitnessState
         """;
 
