@@ -117,10 +117,13 @@ internal sealed class FaultyOrderer(OrdersRun run, NamedSignatures key, Vices vi
 
         _last = record.Snapshot is null ? record : _last;
         Send(record.Encode());
-        if (Has(Vices.Equivocates) && record.Commit is { } commit && commit.Cut.Height == Orderer!.Frontier.Height + 1 && Run.Random.Next(4) == 0)
+        if (Has(Vices.Equivocates) && record.Commit is { } commit && commit.Cut.Height == Orderer!.Frontier.Height + 1
+            && commit.Votes.Vote.Charter == Chain.Number && Run.Random.Next(4) == 0)
         {
+            // The other cut has only the first slot, or else none.
             Flush();
-            Cut other = Orderer.Frontier.Extend([], Orderer.Frontier.PurgedUpTo, null).Cut!;
+            SlotRun[] runs = commit.Cut.End - commit.Cut.First > 1 ? [commit.Cut.Runs[0] with { End = commit.Cut.Runs[0].First.Following }] : [];
+            Cut other = Orderer.Frontier.Extend(runs, Orderer.Frontier.PurgedUpTo, null).Cut!;
             Equivocate(record with { Commit = new VotedCut(other, Chain.Sign(commit.Votes.Vote with { Subject = other.Digest }, Key)) });
         }
     }

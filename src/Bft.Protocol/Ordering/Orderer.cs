@@ -41,6 +41,7 @@ internal sealed class Orderer
     private readonly OrderLog _log;
     private readonly OrderBacklog _backlog = new();
     private readonly Proposals _proposals = new();
+    private readonly OrderRequests _requests = new();
     private OrderVoter _voter;
     private OrdererEffects _effects = new();
     private long _nowMs;
@@ -185,8 +186,7 @@ internal sealed class Orderer
 
         if (sender != _signer.PublicKey)
         {
-            _owesAnswer |= record.State != OrdererState.Normal;
-            _owesSnapshot |= record.State == OrdererState.Behind;
+            _requests.Add(sender, record.State);
         }
         else if (record.Replacements.Count == Cuts.Chain.Number)
         {
@@ -311,6 +311,9 @@ internal sealed class Orderer
 
     private void Write(OrdererState state, Cut? proposal)
     {
+        OrdererState requested = _requests.Take(Frontier.Height, _nowMs);
+        _owesAnswer |= requested != OrdererState.Normal;
+        _owesSnapshot |= requested == OrdererState.Behind;
         bool publishes = _voter.HasNews || OwesProof() || (_owesAnswer && IsDue(_published.AtMs + AnswerMs))
             || (Cuts.Top is not null && RefreshMs is { } refreshMs && IsDue(_published.AtMs + refreshMs));
         OrderRecord own = _voter.Own with { Final = Cuts.Top, State = state, Proposal = proposal };

@@ -89,6 +89,23 @@ public sealed class OrderRuleTests
     }
 
     [Fact]
+    public void O6_a_key_that_keeps_asking_gets_few_answers_and_holds_up_no_other()
+    {
+        Orderer orderer = new(First, Keys[1], [], 0);
+        ReadOnlyMemory<byte>[] request = [new OrderRecord(First.Genesis.Id) { State = OrdererState.Waiting }.Encode()];
+        int answers = 0;
+        for (long nowMs = 1000; nowMs < 3_600_000; nowMs += 1000)
+        {
+            orderer.OnRecords(Keys[0].PublicKey, default, request);
+            answers += orderer.Step(nowMs).Publish.Count;
+        }
+
+        Assert.InRange(answers, 10, 16);
+        orderer.OnRecords(Keys[2].PublicKey, default, request);
+        Assert.Single(orderer.Step(3_600_000).Publish);
+    }
+
+    [Fact]
     public void O8_the_slots_of_closed_streams_count_apart()
     {
         const ulong ClosedUpTo = Incarnation.EraLength - 1;
