@@ -90,7 +90,6 @@ public sealed class OrdererService(BftClient client)
     /// <exception cref="InvalidOperationException">The client has no data directory.</exception>
     /// <exception cref="OrdererInUseException">Another orderer is using it.</exception>
     /// <exception cref="DiskException">A vote could not be saved.</exception>
-    /// <exception cref="JournalDamageException">The saved votes are damaged.</exception>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         string data = client.DataDirectory ?? throw new InvalidOperationException("An orderer needs a data directory.");
@@ -208,6 +207,12 @@ public sealed class OrdererService(BftClient client)
                 }
 
                 await Task.Delay(failure is OrderException { IsFork: true } ? Timeout.Infinite : 0, stopping).ConfigureAwait(false);
+            }
+            catch (Exception failure) when (failure is not (OperationCanceledException or ObjectDisposedException or DiskException))
+            {
+                // An owner with a quorum of its own can drive its order beyond any limit. That must not stop other owners' orders.
+                client.Notify(OrdererNotice.Of(order.Name, $"This orderer has stopped ordering the topic. {failure.Message}"));
+                await Task.Delay(Timeout.Infinite, stopping).ConfigureAwait(false);
             }
         }
     }

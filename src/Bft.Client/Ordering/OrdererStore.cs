@@ -46,15 +46,24 @@ internal sealed class OrdererStore : IJournalReplay, IDisposable
             _journal.Append(RecordKind, record.Encode());
         }
 
-        JournalCommit commit = _journal.Seal()!;
-        commit.Perform();
-        _journal.OnDurable(commit);
+        Commit();
         if (isCheckpoint)
         {
+            // The old segments are deleted only with the next commit.
             _journal.DropSegmentsBefore(segment);
+            Commit();
             _checkpointAt = _journal.BytesSinceCheckpoint + Math.Max(CheckpointBytesMin, _journal.BytesSinceCheckpoint - before);
         }
     }
 
     public void Dispose() => _journal.Dispose();
+
+    private void Commit()
+    {
+        if (_journal.Seal() is { } commit)
+        {
+            commit.Perform();
+            _journal.OnDurable(commit);
+        }
+    }
 }

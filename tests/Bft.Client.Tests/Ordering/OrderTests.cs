@@ -214,6 +214,31 @@ public sealed class OrderTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task An_order_whose_votes_cannot_be_read_stops_alone()
+    {
+        await using Running running = await BeginAsync("a@acme");
+        BftClient orderer = _orderers["a@acme"];
+        await PlaceAsync(Listed, "first", 1);
+        await running.DisposeAsync();
+        string folder = DataFolders.OrdersOf(orderer.DataDirectory!, orderer.Cluster.Committee.Cluster, orderer.Identity);
+        string journal = Assert.Single(Directory.GetFiles(folder, "*.journal", SearchOption.AllDirectories));
+        byte[] bytes = await File.ReadAllBytesAsync(journal, Token);
+        Assert.InRange(bytes.Length, 0, 32 * 1024); // A stopped order leaves only a checkpoint.
+        bytes[20] ^= 1;
+        await File.WriteAllBytesAsync(journal, bytes, Token);
+
+        await using Running again = new(Token);
+        again.Start(orderer);
+        await UntilAsync(() => Task.FromResult(
+            NoticesOf<OrdererNotice>(orderer).Any(one => one.Description.Contains("stopped ordering", StringComparison.Ordinal))));
+        await OpenAsync("acme/other");
+        await ChangeAsync(edit => edit.SetOrderers("acme/other", ["a@acme"]));
+        await PublishAsync(Listed, "acme/other", "goes on");
+
+        Assert.Equal(["goes on"], await ReadAsync(Listed, "acme/other", InOrder));
+    }
+
+    [Fact]
     public void O1_two_promises_for_different_orders_leave_neither()
     {
         TopicPromise first = new(BuiltInTopics.Order + Bids, new AppendOnlyPromise(1, null)) { Order = Crypto.Sha256.Hash([1]) };
