@@ -52,8 +52,7 @@ public sealed partial class ClusterFile
     /// <summary>Returns a sentence that says why these settings allow an owner no promise, or null if they do.</summary>
     internal string? WhyNoPromise(Organisation owner, TopicPromise wanted) =>
         Overrules(new Topic(wanted.Name), wanted.Promise) ? $"cluster.yaml gives '{wanted.Name}' a shorter retention, so it cannot be append-only."
-        : BuiltInTopics.OrderedBy(wanted.Name) is { } ordered && Directory.Promises.OrderOf(ordered) is { } order && order != wanted.Order
-            ? $"The topic '{ordered}' is append-only, and has had another order."
+        : Directory.Promises.HasOtherOrderThan(wanted) ? $"The records '{wanted.Name}' are promised to another order."
         : Directory.Organisations.Count > 1 && owner.RetainBytes is null
             ? $"Nobody can free what an append-only topic holds, so the operators must first give {owner.Name} a retainBytes in cluster.yaml."
         : null;

@@ -126,6 +126,11 @@ internal static class ExportCommand
     {
         if (!connection.MayHold(cluster => cluster.OrderOf(topic) is not null) || connection.Cluster.OrderOf(topic) is null)
         {
+            if (connection.Cluster.Directory.Promises.OrderOf(topic.Name) is not null)
+            {
+                Session.Warn("warning: the export does not prove the topic's promised order, because that is no longer in the directory.");
+            }
+
             return false;
         }
 

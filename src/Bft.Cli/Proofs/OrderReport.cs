@@ -36,8 +36,9 @@ internal sealed class OrderReport(Session session, ClusterFile cluster)
         }
 
         // The directory's own word wins over an admin's signature, because the owner can sign any number of orders.
-        Digest? named = expected ?? cluster.Directory.Promises.OrderOf(topic.Name) ?? cluster.OrderOf(topic);
-        _isOnOwnersWord |= named is null;
+        Digest? certain = expected ?? cluster.Directory.Promises.OrderOf(topic.Name);
+        Digest? named = certain ?? cluster.OrderOf(topic);
+        _isOnOwnersWord |= certain is null;
         CommandException.ThrowIf(
             named == default(Digest) && expected is null,
             "the topic's owner has promised two different orders. Pass the id that you rely on as --order.", ExitCode.Invalid);
@@ -68,7 +69,7 @@ internal sealed class OrderReport(Session session, ClusterFile cluster)
             say($"  Each position is signed by a quorum of {OrderCommand.NamesOf(cluster, order.Orderers)}{replaced}.");
             if (_isOnOwnersWord)
             {
-                say("  The topic's owner could sign for other orders too. To rule those out, use --directory or --order.");
+                say("  The topic's owner could sign for other orders too. Only --order, or its promise in --directory, rules those out.");
             }
             else if (order.Orderers.Any(key => cluster.NameOf(key) is null))
             {

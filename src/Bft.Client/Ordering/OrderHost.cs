@@ -27,6 +27,8 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
         ClusterFile cluster = client.HasDirectory() ? await client.Directory.RefreshAsync(cancellationToken).ConfigureAwait(false) : client.Cluster;
         return cluster.Directory.OrderOf(topic.Name)?.Genesis switch
         {
+            null when cluster.Directory.Promises.OrderOf(topic.Name) is not null =>
+                throw new OrderException(topic, "its promised order is no longer in the directory, and it can have no other."),
             null => throw new OrderException(topic, "it is not ordered. Its owner changes that with `bft topic edit --ordered`."),
             { } genesis when genesis.Cluster == cluster.Committee.Cluster && genesis.IsSigned(Ed25519.Instance) => genesis,
             _ => throw new OrderException(topic, "its owner has published an order with an invalid signature."),

@@ -133,7 +133,7 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
         string names = NamesOf(silent.Select(one => one.Key).Except(barred));
         int active = orderers.Length - silent.Length;
         return PlainText.Escape(active < quorum
-            ? $"Only {active} of its {orderers.Length} orderers are at work, and it needs {quorum}. Start `bft order run` for {names}."
+            ? $"Only {active} of its {orderers.Length} orderers are at work, and it needs {quorum}. Start `bft order run` for {names}, or read their logs."
             : "Enough of its orderers are at work, but they have not agreed on a cut yet. Their logs say why.");
 
         string NamesOf(IEnumerable<PublicKey> keys) => string.Join(", ", keys.Select(key => client.Cluster.NameOf(key) ?? key.ToString()[..8]));

@@ -33,6 +33,8 @@ internal sealed record Promises(
     public Digest? OrderOf(string topic) =>
         Ownership.WhyNoOrder(topic) is null && Orders.TryGetValue(new Topic(BuiltInTopics.Order + topic), out Digest order) ? order : null;
 
+    public bool HasOtherOrderThan(TopicPromise wanted) => Orders.GetValueOrDefault(new Topic(wanted.Name), wanted.Order) != wanted.Order;
+
     public Promises With(AdminPart note)
     {
         TopicPromise[] all = [.. note.Records.Select(record => record.Entry).OfType<TopicPromise>()];

@@ -122,6 +122,7 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
         AppendOnlyPromise? made = cluster().EnforcedPromiseOf(new Topic(wanted.Entry.Name));
         return wanted.Entry switch
         {
+            TopicPromise promise when cluster().Directory.Promises.HasOtherOrderThan(promise) => false,
             TopicPromise { Promise.IsConfirmed: false } promise => cluster().WhyNoPromise(owner, promise) is null,
             TopicPromise promise => made?.Seconds >= promise.Promise.Seconds && wanted.Version >= FirstSafeCounter(promise.Name)
                 && wanted.Version <= counterMax + DirectoryKeeper.PurgeAheadMaxMs,
