@@ -53,7 +53,7 @@ public sealed class PortableCommandTests(RunningCluster running)
             [
                 "check", "client", "committee", "completion", "consume", "context", "cursors", "dashboard", "dead",
                 "directory", "encryption-key", "evidence", "export",
-                "gateway", "group", "help", "identity", "inbox", "init", "journal", "lag", "publish", "queues", "reply",
+                "gateway", "group", "help", "identity", "inbox", "init", "journal", "lag", "order", "publish", "queues", "reply",
                 "request", "send", "status", "subscribe", "topic", "topics", "verify", "witness",
             ],
             commands.Where(name => LinuxOnlyCommands.WhyUnavailable(name, isLinux: false) is null).Order());
