@@ -192,6 +192,7 @@ public sealed class OrderTests : DirectoryCluster
 
         // The owner's tool refuses each of these steps.
         await PublishRawAsync(Acme, "acme", trial);
+        await UntilAsync(async () => (await Listed.Directory.RefreshAsync(Token)).OrderOf(new Topic(Bids)) is null);
         await Assert.ThrowsAsync<OrderException>(() => ReadAsync(Listed, Bids, InOrder));
         await PublishRawAsync(Acme, "acme", new Removal(EntryKind.Order, Bids));
         await Assert.ThrowsAsync<DirectoryException>(() => SetOrderersAsync("a@acme"));
