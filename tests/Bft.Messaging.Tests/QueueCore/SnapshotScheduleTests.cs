@@ -60,6 +60,38 @@ public sealed class SnapshotScheduleTests
         Assert.Equal((true, 2000, false), (schedule.IsAtRisk, schedule.SnapshotBytes, schedule.IsDue(0)));
     }
 
+    [Fact]
+    public void The_members_of_a_large_group_do_not_find_a_snapshot_due_at_once()
+    {
+        const int Size = 30;
+        SnapshotSchedule[] members = [.. Enumerable.Range(0, Size).Select(run => new SnapshotSchedule(default, (ulong)run * 8))];
+        int rounds = 0;
+        while (!members.Any(member => member.IsDue(wallMs: 0)))
+        {
+            WriteRound();
+        }
+
+        // Each member can write another record before it reads the first snapshot.
+        WriteRound();
+
+        Assert.InRange(rounds, 1, SnapshotSchedule.MessagesMax);
+        Assert.InRange(members.Count(member => member.IsDue(wallMs: 0)), 1, 2);
+
+        void WriteRound()
+        {
+            for (ulong writer = 0; writer < Size; writer++)
+            {
+                GroupMessage message = new(new StreamKey(writer, 0), (ulong)rounds, "", default, 100);
+                foreach (SnapshotSchedule member in members)
+                {
+                    member.OnMessage(message, new LogEntry(new ProgressRecord(new MemberState(), [])), writtenMs: 0);
+                }
+            }
+
+            rounds++;
+        }
+    }
+
     private int Write(SnapshotSchedule schedule, int bytes, long atMs, bool isSnapshot)
     {
         ProgressRecord record = new(new MemberState(), [], isSnapshot ? new SnapshotScope(new Dictionary<StreamKey, ulong>(), true) : null);

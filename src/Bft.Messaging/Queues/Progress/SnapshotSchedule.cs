@@ -9,7 +9,8 @@ internal readonly record struct GroupRetention(long? Bytes, long? AgeMs);
 internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
 {
     /// <summary>
-    /// A small snapshot is also written after so many messages, so that a member that starts need not read more.
+    /// A small snapshot is also written after so many messages of one stream, so that a member that starts need not read
+    /// more. A count of all streams would reach many members' thresholds at once in a large group.
     /// </summary>
     public const int MessagesMax = 256;
 
@@ -19,7 +20,7 @@ internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
     private readonly Dictionary<StreamKey, Written> _streams = []; // bound: the streams of the group's topic
     private readonly double _share = 0.75 + (run % 256 / 1024.0);
     private long _uncoveredBytes;
-    private int _uncoveredMessages;
+    private int _longestUncovered; // the most messages that one stream has beyond all snapshots
     private long _oldestNeededMs = long.MaxValue;
     private long _snapshotMs = long.MinValue;
 
@@ -46,7 +47,7 @@ internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
             long bytes = isEnd && !mayAnswerSnapshot ? stream.RecordBytes : 0;
             stream.Uncovered.Enqueue((message.Sequence, bytes, isEnd ? writtenMs : long.MaxValue));
             _uncoveredBytes += bytes;
-            _uncoveredMessages++;
+            _longestUncovered = Math.Max(_longestUncovered, stream.Uncovered.Count);
             _oldestNeededMs = Math.Min(_oldestNeededMs, isEnd ? writtenMs : long.MaxValue);
         }
 
@@ -63,8 +64,9 @@ internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
         foreach (StreamKey key in streams)
         {
             _uncoveredBytes -= _streams.Remove(key, out Written? stream) ? stream.Uncovered.Sum(record => record.Bytes) : 0;
-            _uncoveredMessages -= stream?.Uncovered.Count ?? 0;
         }
+
+        _longestUncovered = LongestUncovered();
     }
 
     /// <summary>Retention must hold the last snapshot, the records after it, and the next snapshot.</summary>
@@ -72,13 +74,15 @@ internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
     {
         long room = Math.Max(((retention.Bytes ?? AssumedBytes) - (2 * SnapshotBytes)) / 3, SnapshotBytes / 4);
         return _uncoveredBytes > room * _share || HasAged(wallMs, _share / 3)
-            || (_uncoveredMessages > MessagesMax * _share && _uncoveredBytes > 2 * SnapshotBytes);
+            || (_longestUncovered > MessagesMax * _share && _uncoveredBytes > 2 * SnapshotBytes);
     }
 
     /// <summary>A member that stops leaves the progress as safe as it can, because nobody may write for a long time.</summary>
     public bool IsDueAtEnd(long wallMs) => IsDue(wallMs) || IsAtRisk || retention.AgeMs is not null;
 
     private bool HasAged(long wallMs, double share) => _oldestNeededMs <= wallMs - (retention.AgeMs * share);
+
+    private int LongestUncovered() => _streams.Values.Select(stream => stream.Uncovered.Count).DefaultIfEmpty().Max();
 
     private Written WrittenIn(StreamKey stream) => _streams.TryGetValue(stream, out Written? known) ? known : _streams[stream] = new Written();
 
@@ -91,10 +95,10 @@ internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
             while (stream.Uncovered.TryPeek(out (ulong Sequence, long Bytes, long) first) && first.Sequence < next)
             {
                 _uncoveredBytes -= stream.Uncovered.Dequeue().Bytes;
-                _uncoveredMessages--;
             }
         }
 
+        _longestUncovered = LongestUncovered();
         _oldestNeededMs = _streams.Values.SelectMany(stream => stream.Uncovered).Select(one => one.WrittenMs).Append(_snapshotMs).Min();
     }
 
