@@ -227,7 +227,10 @@ public sealed class OrderTests : DirectoryCluster
         DirectoryFile file = FileOfAcme();
         await SetOrderersAsync("listed");
         await ChangeAsync(edit => edit.Apply(file, prune: true));
-        Assert.Equal([Listed.Identity], Acme.Cluster.Directory.OrderOf(Bids)!.Orderers);
+        TopicOrder unfinished = Acme.Cluster.Directory.OrderOf(Bids)!;
+        Assert.Equal([Listed.Identity], unfinished.Orderers);
+        Assert.True((unfinished with { Former = [] }).IsLaterThan(unfinished));
+        Assert.False(unfinished.IsLaterThan(unfinished with { Former = [] }));
 
         // B6: a file changes a present order only on request, and the list of lost changes shows what an old one has undone.
         ClusterDirectory seen = Acme.Cluster.Directory;
@@ -235,9 +238,14 @@ public sealed class OrderTests : DirectoryCluster
         Assert.Equal([_orderers["a@acme"].Identity], Acme.Cluster.Directory.OrderOf(Bids)!.Keys);
         Assert.Single(LostChanges.Between([seen], Acme.Cluster.Directory));
 
+        ClusterDirectory restored = Acme.Cluster.Directory;
         await ChangeAsync(edit => edit.EndOrder(Bids));
         await ChangeAsync(edit => edit.Apply(file));
         Assert.Null(Acme.Cluster.OrderOf(new Topic(Bids)));
+
+        // The list names the order's end, but not the purge of its records, which alone would hit a later order.
+        Assert.NotNull(Acme.Cluster.Directory.PurgeOf(CutReader.TopicOf(new Topic(Bids))));
+        Assert.IsType<Removal>(Assert.Single(LostChanges.Between([Acme.Cluster.Directory], restored)));
 
         await SetOrderersAsync("listed");
         seen = Acme.Cluster.Directory;
