@@ -58,7 +58,7 @@ internal sealed class DevOrderers(ClusterFolder folder, Action<OrdererNotice> sh
                     }
                 }
 
-                await Task.Delay(TimeSpan.FromSeconds(1), cancellationToken);
+                await Task.Delay(Polling.PauseFor(TimeSpan.FromSeconds(1)), cancellationToken);
             }
         }
         finally
