@@ -45,8 +45,8 @@ public sealed class PublishRefusedException(RefusalReason reason, Topic topic, s
     internal static PublishRefusedException Of(RefusalReason reason, Topic topic) => new(reason, topic, reason switch
     {
         RefusalReason.NotAllowed =>
-            "the witnesses' policy does not let this key publish. Add it under topics in every witness's cluster.yaml, "
-            + "or with `bft topic` or `bft group` if the cluster has a directory.",
+            "the witnesses' policy does not let this key publish. Use another identity, or add this one under topics in "
+            + "every witness's cluster.yaml, or with `bft topic` or `bft group` if the cluster has a directory.",
         RefusalReason.UnknownTopic =>
             "the witnesses have no policy for this topic. Add one under topics in every witness's cluster.yaml, "
             + "or with `bft topic` or `bft group` if the cluster has a directory.",
