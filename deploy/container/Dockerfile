@@ -1,5 +1,5 @@
 # The image of bft. docs/kubernetes.md explains it. Build it from the root of the repository:
-#   docker build -f deploy/container/Dockerfile -t bft:0.4.0 .
+#   docker build -f deploy/container/Dockerfile -t bft:0.5.0 .
 
 FROM mcr.microsoft.com/dotnet/sdk:10.0 AS build
 ENV DOTNET_CLI_TELEMETRY_OPTOUT=1
