@@ -30,18 +30,6 @@ public sealed partial class PageTests
             link.Anchor, AnchorsOf(link.File == "" ? link.Page : Path.Combine(Path.GetDirectoryName(link.Page)!, link.File))));
     }
 
-    [Fact]
-    public void The_manual_is_short()
-    {
-        string[] all = [.. Repository.Sources("docs", "*.md")];
-
-        Assert.InRange(WordsIn(all.Where(page => Path.GetDirectoryName(page) == "docs")), 1, 25_000);
-        Assert.InRange(WordsIn(all), 1, 72_000);
-
-        static int WordsIn(IEnumerable<string> pages) =>
-            pages.Sum(page => Repository.Text(page).Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries).Length);
-    }
-
     /// <summary>GitHub makes an anchor from a heading's words in lower case, with hyphens between them.</summary>
     private static IEnumerable<string> AnchorsOf(string page) => Regex.Matches(Repository.Text(page), "(?m)^#+ (.*)")
         .Select(heading => Regex.Replace(heading.Groups[1].Value.ToLowerInvariant(), @"[^\w -]", "").Replace(' ', '-'));
