@@ -17,6 +17,10 @@ using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(15));
 Dictionary<string, Func<Task>> parts = new()
 {
     ["base"] = WriteBaseAsync,
+#if PROMISES
+    ["promises"] = () => PromiseData.WriteAsync(new(program, output, timeout.Token)),
+    ["restored"] = () => RestoreData.WriteAsync(new(program, output, timeout.Token)),
+#endif
 #if ORGANISATION
     ["organisation"] = () => OrganisationData.WriteAsync(new(program, output, timeout.Token)),
     ["reserved"] = () => TakeOverRecords.WriteAsync(new(program, output, timeout.Token)),

@@ -39,7 +39,7 @@ internal sealed class StoredData(string program, string output, CancellationToke
         }
 
         (await RunAfterCheckpointAsync()).Save(output);
-        BootIds.Replace(_folder);
+        MachineTraces.Remove(_folder);
         IEnumerable<string> witnesses = ClusterFolder.Witnesses.Select(index => $"witness-{index}/data");
         string[] kept = [.. witnesses, "clients/client/journal", "clients/client/cursors"];
         Array.ForEach(kept, part => Folders.Copy(_folder.PathOf(part), Path.Combine(saved, part)));

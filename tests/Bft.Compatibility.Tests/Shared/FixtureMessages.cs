@@ -22,6 +22,9 @@ internal static class FixtureMessages
     /// <summary>One key has had more incarnations in this topic than a witness keeps in mind.</summary>
     public static Topic Crowded { get; } = new("crowded");
 
+    /// <summary>The witnesses moved the small batches of this topic out of the segments that they were written to.</summary>
+    public static Topic Compacted { get; } = new("compacted");
+
     /// <summary>Every second message has all optional fields. The payload is repetitive, so that LZ4 is used.</summary>
     public static Message Create(Topic topic, int number)
     {

@@ -13,6 +13,7 @@ internal sealed class JournalSummary : IJournalReplay
     public const byte Release = 63;
     public const byte Purge = 64;
     public const byte DirectoryPart = 65;
+    public const byte ConsumerPosition = 66;
     private const byte Batch = 3;
     private const byte Forgotten = 8;
     private const byte Checkpoint = 35;

@@ -27,9 +27,9 @@ internal sealed class ReleasedCluster(string program, string output, Cancellatio
     public Func<int, string?> TieringFileOf { get; set; } = _ => null;
 
     /// <summary>Writes the keys, and a cluster.yaml that ends with more text. Small messages keep a large message small.</summary>
-    public void Create(string moreYaml)
+    public void Create(string moreYaml, int messageBytesMax = 16 * 1024)
     {
-        _yaml = FixtureClusterFile.Create(ClusterLimits.Default with { MessageBytesMax = 16 * 1024 }).ToYaml() + moreYaml;
+        _yaml = FixtureClusterFile.Create(ClusterLimits.Default with { MessageBytesMax = messageBytesMax }).ToYaml() + moreYaml;
         File.WriteAllText(Folder.Yaml, _yaml);
         Folder.UseFreePorts();
         FixtureKeys.WriteTo(Folder);
@@ -47,6 +47,13 @@ internal sealed class ReleasedCluster(string program, string output, Cancellatio
         File.AppendAllText(Folder.Yaml, moreYaml);
     }
 
+    /// <summary>Replaces text of cluster.yaml that names no port.</summary>
+    public void Replace(string text, string replacement)
+    {
+        _yaml = _yaml.Replace(text, replacement);
+        File.WriteAllText(Folder.Yaml, File.ReadAllText(Folder.Yaml).Replace(text, replacement));
+    }
+
     public void Start(params int[] indexes) => Array.ForEach(indexes, index => _running.Add(
         index, new Witnesses([Witnesses.OptionsOf(Folder, index, SegmentBytes) with { TieringFile = TieringFileOf(index) }])));
 
@@ -54,6 +61,9 @@ internal sealed class ReleasedCluster(string program, string output, Cancellatio
         Task.WhenAll(indexes.Select(index => _running.Remove(index, out Witnesses? witness) ? witness.DisposeAsync().AsTask() : Task.CompletedTask));
 
     public Task<string[]> BftAsync(params string[] arguments) => ChildProcess.RunAsync(program, Folder.Root, arguments, cancellationToken);
+
+    /// <summary>Runs a command whose arguments contain no space, with the key of this name.</summary>
+    public Task<string[]> RunAsAsync(string key, string line) => BftAsync([.. line.Split(' '), "--identity", key]);
 
     /// <summary>Publishes the numbered messages of a topic, each in a batch of its own.</summary>
     public async Task PublishAsync(Topic topic, int first, int count, string? receipts = null)
@@ -94,7 +104,7 @@ internal sealed class ReleasedCluster(string program, string output, Cancellatio
     public async Task SaveAsync(string name)
     {
         await StopAsync([.. _running.Keys]);
-        BootIds.Replace(Folder);
+        MachineTraces.Remove(Folder);
         string inUse = File.ReadAllText(Folder.Yaml);
         File.WriteAllText(Folder.Yaml, _yaml);
         string clusters = Directory.CreateDirectory(Path.Combine(output, "clusters")).FullName;

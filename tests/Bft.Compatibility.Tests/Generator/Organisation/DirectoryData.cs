@@ -59,6 +59,16 @@ internal static class DirectoryData
         File.WriteAllLines(cluster.Folder.PathOf("directory.txt"), Acme.Describe(seen));
     }
 
+    /// <summary>Writes the keys of these names, and adds each as a client of that name.</summary>
+    public static Task AddClientsAsync(ReleasedCluster cluster, params string[] names) => ChangeAsync(cluster, edit =>
+    {
+        foreach (string name in names)
+        {
+            FixtureKeys.WriteClient(cluster.Folder, name);
+            edit.AddClient(Entry(cluster, name, key: name));
+        }
+    });
+
     private static DirectoryClient Entry(ReleasedCluster cluster, string name, string key)
     {
         using Ed25519Signer signer = FixtureKeys.Signer(key);

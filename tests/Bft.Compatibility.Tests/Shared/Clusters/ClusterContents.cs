@@ -19,6 +19,9 @@ internal static class ClusterContents
 
     public const int TieredMessages = 60;
 
+    /// <summary>How many batches of one message the compacted topic has. They fill one index page of 512 rows.</summary>
+    public const int CompactedBatches = 520;
+
     public const int Jobs = 6;
 
     /// <summary>How many of the jobs were acknowledged. The next one failed once.</summary>

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
+using System.Text.Json;
 using System.Text.RegularExpressions;
 using System.Threading.Channels;
 using MQTTnet;
@@ -61,6 +62,17 @@ internal sealed partial class GatewayProcess(ChildProcess process, Match ready, 
         }
 
         throw new InvalidOperationException("The event stream ended.");
+    }
+
+    /// <summary>Acknowledges the oldest mail of the gateway's inbox, and returns its text.</summary>
+    public async Task<string?> TakeMailAsync()
+    {
+        string json = await Http.GetStringAsync(new Uri("inbox", UriKind.Relative), cancellationToken);
+        JsonElement mail = JsonSerializer.Deserialize<JsonElement>(json);
+        Uri ack = new(mail.GetProperty("ack").GetString()!, UriKind.Relative);
+        using HttpResponseMessage response = await Http.PostAsync(ack, null, cancellationToken);
+        response.EnsureSuccessStatusCode();
+        return mail.GetProperty("payload").GetString();
     }
 
     /// <summary>Stops the gateway cleanly, so that it saves its state.</summary>

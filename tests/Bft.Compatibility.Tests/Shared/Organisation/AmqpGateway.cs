@@ -11,12 +11,12 @@ internal static class AmqpGateway
 
     /// <summary>Each key has a virtual host of its own, because gateways of one topic get each other's messages.</summary>
     public static Task<GatewayProcess> StartAsync(
-        string program, ClusterFolder folder, string key, CancellationToken cancellationToken)
+        string program, ClusterFolder folder, string key, CancellationToken cancellationToken, params string[] more)
     {
         string[] options =
         [
             "--identity", $"clients/{key}/identity.key", "--topic", "status",
-            "--amqp", "127.0.0.1:0", "--vhost", $"/=amqp-{key}",
+            "--amqp", "127.0.0.1:0", "--vhost", $"/=amqp-{key}", .. more,
         ];
         return GatewayProcess.StartAsync(program, folder, options, cancellationToken);
     }
