@@ -66,7 +66,18 @@ public static class ConsumerHolds
         client.Cluster.PolicyFor(topic)?.UntilDone.Contains(consumer, StringComparer.Ordinal) == true;
 
     /// <inheritdoc cref="ClusterFile.WhyAtRisk"/>
-    internal static string? WhyAtRisk(this BftClient client, Topic topic, string consumer) => client.Cluster.WhyAtRisk(topic, consumer);
+    internal static string? WhyAtRisk(this BftClient client, Topic topic, string consumer, IReadOnlyList<string>? subjects = null) =>
+        client.Cluster.WhyAtRisk(topic, consumer, subjects);
+
+    /// <summary>U1: returns the patterns that the owner has given a group, none for all jobs, or null if it is not named.</summary>
+    internal static IReadOnlyList<string>? NamedSubjectsOf(this BftClient client, Topic topic, string consumer) =>
+        client.IsKeptFor(topic, consumer)
+            ? [.. client.Cluster.SubjectsIn(topic).Where(one => one.Consumer == consumer).Select(one => one.Pattern)]
+            : null;
+
+    /// <inheritdoc cref="ConsumerRules.HowToKeepFor"/>
+    internal static string HowToKeepFor(this BftClient client, Topic topic, string consumer, IReadOnlyList<string> subjects) =>
+        client.Cluster.HowToKeepFor(topic, consumer, subjects);
 
     /// <summary>U2: tells the witnesses that a consumer needs nothing below these slots.</summary>
     internal static async Task ReportDoneAsync(

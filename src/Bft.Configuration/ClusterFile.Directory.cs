@@ -91,8 +91,8 @@ public sealed partial class ClusterFile
     /// <summary>U2: tells whether a key may say how far a consumer is done.</summary>
     internal bool ActsFor(string consumer, PublicKey key) => ClientsOf(consumer) is { } names && new ClientSet(this, names).Contains(key);
 
-    /// <summary>Returns a warning with the command that helps, if retention can delete what a consumer needs.</summary>
-    internal string? WhyAtRisk(Topic topic, string consumer)
+    /// <summary>Returns sentences with the command that helps, if retention can delete what a consumer needs.</summary>
+    internal string? WhyAtRisk(Topic topic, string consumer, IReadOnlyList<string>? subjects = null)
     {
         if (PolicyFor(topic) is not ({ RetainBytes: not null } or { RetainAge: not null }) || BuiltInTopics.Includes(topic.Name)
             || PolicyFor(topic)!.UntilDone.Contains(consumer, StringComparer.Ordinal))
@@ -100,16 +100,9 @@ public sealed partial class ClusterFile
             return null;
         }
 
-        string entry = EntryFor(topic, out PolicySource source)!.Name;
-        string verb = source == PolicySource.Directory && entry == topic.Name ? "edit" : "add";
-        string first = !Directory.IsUsed || (source == PolicySource.File && entry != "*") ? " once the topic is in the directory" : "";
         return PlainText.Escape(
-            $"The retention of '{topic}' can delete messages that {consumer} has not finished. An admin prevents that{first} with "
-            + $"`bft topic {verb} {ShellWord(topic.Name)} --until-done {ShellWord(string.Join(',', PolicyFor(topic)!.UntilDone.Append(consumer)))}`.");
-
-        static string ShellWord(string text) => text.All(one => char.IsAsciiLetterOrDigit(one) || one is '/' or '@' or ',' or '.' or '-' or '_')
-            ? text
-            : $"'{text.Replace("'", "'\\''", StringComparison.Ordinal)}'";
+            $"The retention of '{topic}' can delete messages that {consumer} has not finished. "
+            + this.HowToKeepFor(topic, consumer, subjects ?? []));
     }
 
     internal bool HasConsumer(string consumer) => Topic.WhyIllegal(BuiltInTopics.ParkedOf("", consumer)) is null && ClientsOf(consumer) is not null;

@@ -36,6 +36,9 @@ internal static class EntryFields
             case TopicConsumers held:
                 fields.WriteStrings("untilDone", held.Consumers);
                 break;
+            case TopicSubjects taken:
+                fields.WriteStrings("subjects", taken.Subjects.Select(one => one.ToString()));
+                break;
             case TopicOrder order:
                 fields.WriteString("order", order.OrderId.ToString());
                 fields.WriteStrings("orderers", order.Orderers.Select(key => key.ToString()));
@@ -77,7 +80,7 @@ internal static class EntryFields
     {
         string kept = RetentionOf(topic);
         AppendOnlyPromise? promise = cluster.PromiseOf(name);
-        if (cluster.PolicyFor(name)?.UntilDone is [_, ..] consumers)
+        if (cluster.UntilDoneWords(name) is [_, ..] consumers)
         {
             string until = $"until done by {List(consumers)}";
             kept = promise is null && topic is { RetainAge: null, RetainBytes: null } ? until : $"{kept}; at least {until}";

@@ -36,7 +36,7 @@ internal static class TopicCommand
     {
         HelpName = "NAMES",
         Description = "Keep each message until these groups and gateways are done with it, separated by commas, or none. "
-            + "Without another retention, it is deleted then.",
+            + "Without another retention, it is deleted then. Write GROUP=PATTERN for each --subject of a group's workers.",
     };
 
     private static readonly Option<bool> Ordered = new("--ordered")
@@ -66,6 +66,7 @@ internal static class TopicCommand
                       bft topic add acme/orders --publish alice --read 'bob,*@globex' --retain-age 30d
                       bft topic add 'acme/logs/*' --publish '*@acme' --read ops --retain-bytes 1GB
                       bft topic add acme/jobs --publish alice --read bob --until-done mill
+                      bft topic add acme/media --publish alice --read bob --until-done 'pictures=image/#,films=video/#'
                       bft topic add acme/rates --publish alice --read '*' --append-only --retain-age 10y
                       bft topic add acme/bids --publish '*' --read '*' --ordered
 
@@ -131,6 +132,7 @@ internal static class TopicCommand
         if (known is null && !session.Has(UntilDone) && !BuiltInTopics.Includes(name))
         {
             edit.SetConsumers(name, edit.ConsumersOf(name), edit.Cluster.PolicyFor(TopicOf(session))?.UntilDone ?? []);
+            edit.SetSubjects(name, edit.Cluster.SubjectsIn(TopicOf(session)));
         }
 
         CommandException.ThrowIf(
@@ -272,6 +274,7 @@ internal static class TopicCommand
             fields.WriteBoolean("appendOnly", promise is not null);
             fields.WriteNumberOrNull("appendOnlySeconds", (long?)promise?.Age?.TotalSeconds);
             fields.WriteStrings("untilDone", cluster.PolicyFor(name)?.UntilDone ?? []);
+            fields.WriteStrings("subjects", cluster.SubjectsIn(name).Select(one => one.ToString()));
             fields.WriteString("order", cluster.OrderOf(name)?.ToString());
         });
 

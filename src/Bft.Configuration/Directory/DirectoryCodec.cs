@@ -10,7 +10,7 @@ namespace Bft.Configuration;
 internal static class DirectoryCodec
 {
     /// <summary>Raise it with each new kind of record, so that an upgraded party reads again what it has ignored.</summary>
-    public const byte Format = 2;
+    public const byte Format = 3;
 
     public const int NamesMax = 256;
 
@@ -79,6 +79,13 @@ internal static class DirectoryCodec
             case TopicConsumers held:
                 writer.List(held.Consumers, writer.Name);
                 break;
+            case TopicSubjects taken:
+                writer.List(taken.Subjects, one =>
+                {
+                    writer.Name(one.Consumer);
+                    writer.Name(one.Pattern);
+                });
+                break;
             case TopicOrder order:
                 StatementWriter charters = new(new byte[order.Genesis.Length + order.Wanted.Length]);
                 order.Genesis.Write(ref charters);
@@ -125,6 +132,9 @@ internal static class DirectoryCodec
                 Order = BuiltInTopics.OrderedBy(name) is null ? default : reader.Digest(),
             },
             EntryKind.Consumers => new TopicConsumers(name, ReadList(ref reader, TopicConsumers.CountMax, ReadName)),
+            EntryKind.Subjects => new TopicSubjects(name, ReadList(
+                ref reader, TopicSubjects.CountMax,
+                static (ref StatementReader from) => new GroupSubject(ReadName(ref from), ReadName(ref from)))),
             EntryKind.Order when OrderGenesis.Read(ref reader) is { } genesis => new TopicOrder(
                 name, genesis, Charter.Read(ref reader),
                 ReadList(ref reader, TopicOrder.FormerMax, static (ref StatementReader from) => from.PublicKey())),

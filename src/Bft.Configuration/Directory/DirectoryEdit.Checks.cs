@@ -25,6 +25,7 @@ public sealed partial class DirectoryEdit
         Refuse(_before.Version < Sequence.MaxValue - 2 ? null
             : "An admin has published the highest possible version. Remove that admin's key from cluster.yaml.");
         return [.. Changes.OrderBy(entry => entry is not (RetiredKey or Removal))
+            .ThenBy(entry => entry is not TopicSubjects) // A worker with subjects stops while its group is named without them.
             .ThenBy(entry => entry is not TopicConsumers) // U1: no new retention may apply before its consumers do.
             .Select(entry => new DirectoryRecord(entry, BaseVersion(nowMs) + 1))];
     }
@@ -62,9 +63,9 @@ public sealed partial class DirectoryEdit
         {
             int bytes = DirectoryCodec.Encode(record).Length;
 
-            // D6: a party of 0.3.0 ignores the whole of a change that names consumers or orderers.
+            // D6: a party ignores the whole of a change that has a record of a later format than its own.
             if (bytes > room || changes[^1].Count == DirectoryChange.RecordsMax
-                || record.Entry.Id.Kind >= EntryKind.Consumers != changes[^1][0].Entry.Id.Kind >= EntryKind.Consumers)
+                || FormatOf(record) != FormatOf(changes[^1][0]))
             {
                 changes.Add([]);
                 room = RecordBytesMax - (record.Entry is TopicPurge ? PurgeConsent.LengthFor(Cluster.Committee.Size) : 0);
@@ -75,6 +76,9 @@ public sealed partial class DirectoryEdit
         }
 
         return changes;
+
+        static int FormatOf(DirectoryRecord record) =>
+            record.Entry.Id.Kind switch { < EntryKind.Consumers => 1, < EntryKind.Subjects => 2, _ => 3 };
     }
 
     /// <summary>

@@ -1,3 +1,6 @@
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+
 namespace Bft.Configuration;
 
 // U1: the consumers for which topics keep their messages.
@@ -29,6 +32,43 @@ public sealed partial class DirectoryEdit
         foreach (string dropped in before.Except(after, StringComparer.Ordinal))
         {
             Note($"'{pattern}' no longer keeps messages for {dropped}.");
+        }
+    }
+
+    internal void SetSubjects(string pattern, IReadOnlyList<GroupSubject> after)
+    {
+        Refuse(after.Count > TopicSubjects.CountMax ? $"A topic can name at most {TopicSubjects.CountMax} subjects." : null);
+        if (!after.SequenceEqual((Find(new(EntryKind.Subjects, pattern)) as TopicSubjects)?.Subjects ?? []))
+        {
+            Put(new TopicSubjects(pattern, after));
+            _replay.Add(later => later.SetSubjects(pattern, after));
+        }
+    }
+
+    private void NameConsumers(string pattern, IEnumerable<string> words)
+    {
+        IReadOnlyList<string> before = ConsumersOf(pattern);
+        SortedSet<string> after = new(StringComparer.Ordinal);
+        List<GroupSubject> subjects = [];
+        foreach (string word in words)
+        {
+            bool isName = before.Contains(word, StringComparer.Ordinal) || word.StartsWith(ClientPrefix, StringComparison.Ordinal);
+            string[] parts = isName ? [word] : word.Split(GroupSubject.Separator, 2);
+            string consumer = before.Contains(parts[0], StringComparer.Ordinal) ? parts[0] : ConsumerNamed(parts[0]);
+            after.Add(consumer);
+            if (parts is [_, string subject])
+            {
+                Refuse(TopicConsumers.IsGroup(consumer) ? null : $"'{parts[0]}' is a client, and only a group can have subjects.");
+                Refuse(SubjectFilter.WhyIllegal([subject]));
+                Refuse(Topic.WhyIllegal(subject) is null ? null : $"The subject pattern '{subject}' is too long or has a control character.");
+                subjects.Add(new GroupSubject(consumer, subject));
+            }
+        }
+
+        SetConsumers(pattern, before, [.. after]);
+        if (after.Count > 0)
+        {
+            SetSubjects(pattern, [.. subjects.Distinct().OrderBy(one => one.ToString(), StringComparer.Ordinal)]);
         }
     }
 

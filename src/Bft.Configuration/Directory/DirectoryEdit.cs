@@ -131,13 +131,14 @@ public sealed partial class DirectoryEdit
 
     /// <summary>Lets an entry's topics keep each message until these consumers are done with it. An empty list ends that.</summary>
     /// <param name="pattern">The entry's name or pattern.</param>
-    /// <param name="consumers">Groups, and clients such as a gateway. <c>group/NAME</c> and <c>client/NAME</c> say which is meant.</param>
+    /// <param name="consumers">
+    /// Groups, and clients such as a gateway. <c>group/NAME</c> and <c>client/NAME</c> say which is meant. A group that takes
+    /// only some subjects is listed as <c>NAME=PATTERN</c>, once for each pattern.
+    /// </param>
     public void KeepUntilDone(string pattern, IEnumerable<string> consumers)
     {
         Refuse(FindTopic(pattern) is null ? $"The topic '{pattern}' needs an entry of its own first." : null);
-        IReadOnlyList<string> before = ConsumersOf(pattern);
-        string[] after = [.. consumers.Select(name => before.Contains(name, StringComparer.Ordinal) ? name : ConsumerNamed(name))];
-        SetConsumers(pattern, before, [.. after.Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)]);
+        NameConsumers(pattern, consumers);
     }
 
     /// <summary>Promises that a topic is never purged, and keeps each message for its entry's age, or else for ever.</summary>

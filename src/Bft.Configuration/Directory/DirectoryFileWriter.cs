@@ -61,7 +61,9 @@ internal static class DirectoryFileWriter
             : "";
 
     private static string ConsumersOf(OrganisationEntries entries, DirectoryTopic topic) =>
-        Field("untilDone", entries.Find(EntryKind.Consumers, topic.Name) is TopicConsumers { Consumers: [_, ..] names } ? List(names) : null);
+        entries.Find(EntryKind.Consumers, topic.Name) is TopicConsumers { Consumers: [_, ..] names }
+            ? Field("untilDone", List(TopicSubjects.WordsOf(names, entries.SubjectsOf(topic.Name))))
+            : "";
 
     private static string KeyFields(DirectoryEntry entry) =>
         $"name: {Quoted(entry.Name)}, key: \"{NameProof.Of(entry)!.Value.Key}\", proof: \"{ProofOf(entry)}\"";

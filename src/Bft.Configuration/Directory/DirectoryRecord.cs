@@ -14,6 +14,7 @@ internal enum EntryKind : byte
     Promise = 7,
     Consumers = 8,
     Order = 9,
+    Subjects = 10,
 }
 
 /// <summary>Names an entry within its organisation. Of all records with one id, one counts.</summary>

@@ -86,6 +86,8 @@ internal sealed class OrganisationEntries
 
     public bool NamesConsumer(string consumer) => _consumers.Contains(consumer);
 
+    public IReadOnlyList<GroupSubject> SubjectsOf(string entry) => (Find(EntryKind.Subjects, entry) as TopicSubjects)?.Subjects ?? [];
+
     public bool HasEverHeld(string topic) => _holds.Exists(held => TopicPatterns.Covers(held.Name, topic));
 
     public KeyClaim? ClaimOf(PublicKey key) => _keys.GetValueOrDefault(key);

@@ -57,7 +57,7 @@ internal sealed class Ownership
             : $"The name '{entry.Name}' does not belong to {organisation.Name}.",
         EntryKind.Group => BuiltInTopics.OfGroup(entry.Name).All(topic => OwnerOf(topic) == organisation) ? null
             : $"The group '{entry.Name}' does not belong to {organisation.Name}.",
-        EntryKind.Topic or EntryKind.Consumers when entry.Name.EndsWith('*') =>
+        EntryKind.Topic or EntryKind.Consumers or EntryKind.Subjects when entry.Name.EndsWith('*') =>
             organisation.Covers(entry.Name) ? null : NotOwned(organisation, entry),
         EntryKind.Topic or EntryKind.Purge or EntryKind.Closing or EntryKind.Promise or EntryKind.Consumers or _ =>
             OwnerOf(entry.Name) == organisation ? null : NotOwned(organisation, entry),
@@ -82,7 +82,7 @@ internal sealed class Ownership
     private static string? WhyMalformed(DirectoryEntry entry) => entry switch
     {
         { Id.Kind: EntryKind.Client or EntryKind.RetiredKey } when DirectoryNames.WhyNoClient(entry.Name) is { } problem => problem,
-        { Id.Kind: EntryKind.Topic or EntryKind.Consumers } when !TopicPatterns.IsValid(entry.Name) =>
+        { Id.Kind: EntryKind.Topic or EntryKind.Consumers or EntryKind.Subjects } when !TopicPatterns.IsValid(entry.Name) =>
             $"'{entry.Name}' is neither a topic name nor a prefix followed by *.",
         { Id.Kind: EntryKind.Group } when entry.Name.Split('@', 2).Any(part => !DirectoryNames.IsPart(part)) =>
             $"'{entry.Name}' cannot be the name of a group. {DirectoryNames.PartAdvice}",

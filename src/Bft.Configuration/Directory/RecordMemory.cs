@@ -18,6 +18,7 @@ internal static class RecordMemory
         DirectoryTopic topic => Of(topic.Publishers) + Of(topic.Readers),
         DirectoryGroup group => Of(group.Members) + Of(group.Readers),
         TopicConsumers held => Of(held.Consumers),
+        TopicSubjects taken => ListBytes + taken.Subjects.Sum(one => NameBytes + Of(one.Consumer) + Of(one.Pattern)),
         TopicPromise => RecordBytes,
         TopicOrder order => (2 * RecordBytes) + (2 * Of(order.Genesis.Topic.Name)) + (2 * (order.Genesis.Length + (order.Keys.Count() * NameBytes))),
         _ => 0,
