@@ -13,8 +13,9 @@ public static class JsonTypeExtensions
     public static Message ToMessage<T>(this JsonTypeInfo<T> type, T value)
         where T : notnull
     {
+        ArgumentNullException.ThrowIfNull(type);
         ArgumentNullException.ThrowIfNull(value);
-        return new Message(JsonSerializer.SerializeToUtf8Bytes(value, type))
+        return new Message(JsonSerializer.SerializeToUtf8Bytes(value, JsonFieldCheck.Checked(type)))
         {
             ContentType = JsonMessageSerializer.Default.ContentType,
         };
@@ -38,6 +39,7 @@ public static class JsonTypeExtensions
     {
         ArgumentNullException.ThrowIfNull(bus);
         ArgumentNullException.ThrowIfNull(type);
+        JsonFieldCheck.Checked(type);
         return bus.ReadAsync(topic, options, cancellationToken).Select(message => ReceivedMessage<T>.Of(message, type));
     }
 
@@ -46,6 +48,6 @@ public static class JsonTypeExtensions
     public static T GetValue<T>(this ReceivedMessage message, JsonTypeInfo<T> type)
     {
         ArgumentNullException.ThrowIfNull(type);
-        return Values.Get(message, type);
+        return Values.Get(message, JsonFieldCheck.Checked(type));
     }
 }

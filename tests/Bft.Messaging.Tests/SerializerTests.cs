@@ -48,7 +48,7 @@ public sealed class SerializerTests
     [InlineData(typeof(Order), """{"id":1,"at":{"z":1}}""", "none of the members of Point")]
     [InlineData(typeof(Ping), """{"width":1}""", "Ping has no member that can be set")]
     [InlineData(typeof(Hidden), """{"width":1}""", "Hidden has no member that can be set")]
-    [InlineData(typeof((string, int)), "{}", "has only fields")]
+    [InlineData(typeof((string, int)), "{}", "none of the members")]
     public void A_payload_that_would_become_defaults_is_refused(Type type, string json, string reason) =>
         Assert.Contains(reason, ProblemWith(type, json), StringComparison.Ordinal);
 
@@ -70,6 +70,25 @@ public sealed class SerializerTests
 
         Assert.Equal(new Resize("a", 1), snake.Deserialize<Resize>("""{"file_name":"a","width":1}"""u8.ToArray()));
         Assert.Throws<JsonException>(() => snake.Deserialize<Resize>("""{"file_name":"a","Width":1}"""u8.ToArray()));
+    }
+
+    [Fact]
+    public void Public_fields_are_members_by_default()
+    {
+        JsonMessageSerializer json = JsonMessageSerializer.Default;
+
+        Assert.Equal(new Size(new(3, 4)), json.Deserialize<Size>(json.Serialize(new Size(new(3, 4)))));
+        Assert.Equal(("a", 1), json.Deserialize<(string, int)>(json.Serialize(("a", 1))));
+    }
+
+    [Fact]
+    public void Options_that_would_leave_out_a_public_field_are_refused()
+    {
+        JsonMessageSerializer json = new(new JsonSerializerOptions(JsonSerializerDefaults.Web));
+
+        Assert.Contains("Vector2.X", Assert.Throws<NotSupportedException>(() => json.Serialize<Size[]>([])).Message, StringComparison.Ordinal);
+        Assert.Contains("IncludeFields", json.WhyUnreadable<Size>(), StringComparison.Ordinal);
+        Assert.Null(json.WhyUnreadable<Order>());
     }
 
     [Fact]
@@ -111,6 +130,8 @@ public sealed class SerializerTests
     }
 
     public readonly record struct Point(int X, int Y);
+
+    public sealed record Size(System.Numerics.Vector2 Extent);
 
     public sealed record Ping;
 

@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -88,11 +86,6 @@ internal sealed class JsonMemberCheck(JsonSerializerOptions options, bool requir
             }
         }
 
-        if (members.Count == 0 && HasFields(type.Type))
-        {
-            throw new JsonException($"{type.Type.Name} has only fields, which JSON leaves out. Make them properties, or set IncludeFields.");
-        }
-
         // An empty object inside a message asks for the defaults. A type without members to read is known by how it is written.
         if (!isRecognized && !(isMember && unknown is null) && !IsWrittenAs(json, declared))
         {
@@ -179,9 +172,6 @@ internal sealed class JsonMemberCheck(JsonSerializerOptions options, bool requir
     private bool MayBeLeftOut(JsonPropertyInfo member) => member.ShouldSerialize is not null || member.Get is null
         || options.DefaultIgnoreCondition == JsonIgnoreCondition.WhenWritingDefault
         || (options.DefaultIgnoreCondition == JsonIgnoreCondition.WhenWritingNull && AllowsNull(member));
-
-    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "An object with data is refused in either case.")]
-    private static bool HasFields(Type type) => type.GetFields(BindingFlags.Public | BindingFlags.Instance).Length > 0;
 
     private static bool AllowsNull(JsonPropertyInfo member) => member.AssociatedParameter?.IsNullable ?? member.IsSetNullable;
 

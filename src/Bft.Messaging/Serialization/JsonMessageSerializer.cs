@@ -7,10 +7,10 @@ using System.Text.Json.Serialization.Metadata;
 namespace Bft.Messaging;
 
 /// <summary>Sends values as JSON, with System.Text.Json.</summary>
-/// <param name="options">The serializer's options. The default is the web defaults, with camelCase names.</param>
+/// <param name="options">The serializer's options. The default is the web defaults, with camelCase names and public fields.</param>
 public sealed class JsonMessageSerializer(JsonSerializerOptions? options = null) : IMessageSerializer
 {
-    private readonly JsonSerializerOptions _options = options ?? new(JsonSerializerDefaults.Web);
+    private readonly JsonSerializerOptions _options = options ?? new(JsonSerializerDefaults.Web) { IncludeFields = true };
 
     /// <summary>The serializer with the default options.</summary>
     public static JsonMessageSerializer Default { get; } = new();
@@ -27,6 +27,7 @@ public sealed class JsonMessageSerializer(JsonSerializerOptions? options = null)
     public string ContentType => "application/json";
 
     /// <inheritdoc/>
+    /// <exception cref="NotSupportedException">The options would leave out a public field of the type.</exception>
     public ReadOnlyMemory<byte> Serialize<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, InfoOf<T>());
 
     /// <inheritdoc/>
@@ -88,6 +89,6 @@ public sealed class JsonMessageSerializer(JsonSerializerOptions? options = null)
         }
 
         _options.MakeReadOnly();
-        return (JsonTypeInfo<T>)_options.GetTypeInfo(typeof(T));
+        return JsonFieldCheck.Checked((JsonTypeInfo<T>)_options.GetTypeInfo(typeof(T)));
     }
 }
