@@ -50,9 +50,9 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
               bft dev
               bft dev --cluster ./cluster --http-port 8081
 
-            The cluster becomes the current context, so other commands need no options. Its data is kept; delete the
-            directory to start again. Everything listens on 127.0.0.1 without a password, and one process has all keys.
-            The AMQP virtual host / is the topic amqp, unless --vhost names another.
+            While it runs, the cluster is the current context, so other commands need no options. Its data is kept; delete
+            the directory to start again. Everything listens on 127.0.0.1 without a password, and one process has
+            all keys. The AMQP virtual host / is the topic amqp, unless --vhost names another.
             """,
         };
 
@@ -154,7 +154,8 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
         try
         {
             await WaitAsync(gateway.Ready, gateway.Ended);
-            Announce(cluster, dashboard.Address, options);
+            using DevContext? context = session.Get(NoContext) ? null : DevContext.Use(session, folder);
+            Announce(cluster, dashboard.Address, options, context?.Name);
             _isRunning = true;
             await WaitAsync(gateway.Ended);
         }
@@ -206,9 +207,8 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
     private IPEndPoint AddressOf(Option<int?> option, int usual) =>
         new(IPAddress.Loopback, session.Get(option) ?? Enumerable.Range(usual, 100).FirstOrDefault(DevFolder.IsFree, usual));
 
-    private void Announce(ClusterFile cluster, Uri dashboard, GatewayOptions gateway)
+    private void Announce(ClusterFile cluster, Uri dashboard, GatewayOptions gateway, string? context)
     {
-        string? context = session.Get(NoContext) ? null : DevFolder.UseAsContext(session, folder);
         session.Event("ready", fields =>
         {
             fields.WriteString("file", folder.ClusterFilePath);

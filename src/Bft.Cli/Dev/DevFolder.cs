@@ -10,7 +10,6 @@ internal static class DevFolder
 {
     public const string Client = "client";
     public const string Gateway = "gateway";
-    public const string ContextName = "dev";
 
     private const int FirstPort = 7400;
     private const int Witnesses = 4;
@@ -68,30 +67,5 @@ internal static class DevFolder
         {
             return false;
         }
-    }
-
-    /// <summary>
-    /// Makes the cluster the current context, and returns that context's name. It never replaces one of another
-    /// cluster.
-    /// </summary>
-    public static string UseAsContext(Session session, ClusterFolder folder)
-    {
-        ContextFile file = ContextFile.Load();
-        string name = Enumerable.Range(1, int.MaxValue).Select(number => number == 1 ? ContextName : $"{ContextName}-{number}")
-            .First(one => file.Contexts.GetValueOrDefault(one) is not { } taken || taken.Cluster == folder.ClusterFilePath);
-        file.Contexts.TryAdd(name, new NamedContext(folder.ClusterFilePath));
-        (file with { Current = name }).Save();
-        if (file.Current is { } before && before != name)
-        {
-            Session.Warn($"The current context was '{before}'. `bft context use {before}` goes back to it.");
-        }
-
-        if (ClusterFolder.Variable(ClusterFolder.ClusterVariable) is { } other ? ClusterFolder.At(other).Root != folder.Root
-            : (ClusterFolder.Variable(ContextFile.Variable) ?? name) != name)
-        {
-            session.Note($"BFT_CLUSTER or BFT_CONTEXT names another cluster, so commands in this shell need --context {name}.");
-        }
-
-        return name;
     }
 }

@@ -19,6 +19,19 @@ public sealed class DevTests : IDisposable
         Assert.Equal("kept", await WhileRunningAsync("$BFT consume jobs --group workers --count 1 --raw"));
     }
 
+    [Fact]
+    public async Task The_earlier_context_is_current_again_after_a_stop_unless_the_user_chose_another()
+    {
+        await BftProcess.ShellAsync(
+            $"cd {_home.Root}; $BFT init --out prod; $BFT context add prod --cluster prod; $BFT context add test --cluster prod", Home);
+
+        Assert.Matches(@"\* +dev ", await WhileRunningAsync("$BFT context list"));
+        Assert.Matches(@"\* +prod ", (await BftProcess.ShellAsync("$BFT context list", Home)).Output);
+
+        await WhileRunningAsync("$BFT context use test");
+        Assert.Matches(@"\* +test ", (await BftProcess.ShellAsync("$BFT context list", Home)).Output);
+    }
+
     private async Task<string> WhileRunningAsync(string script)
     {
         using BftProcess dev = BftProcess.Start(BftProcess.StartInfo(["dev"], Home));
