@@ -97,7 +97,7 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
         catch (ClosedOutputException)
         {
             // The reader of our output has seen enough (`| head`), which is no error.
-            return (int)ExitCode.Ok;
+            return interruption.Code ?? (int)ExitCode.Ok;
         }
         catch (OperationCanceledException) when (interruption.Code is { } code)
         {

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Bft.Cli.Output;
 
 namespace Bft.Cli.Clusters;
 
@@ -63,6 +64,10 @@ internal sealed class Patience : IAsyncDisposable
         catch (OperationCanceledException) when (Failure is { } failure)
         {
             throw new CommandException(failure.Code, $"{failure.Message} {outcome()}");
+        }
+        catch (OperationCanceledException) when (WasUnwanted)
+        {
+            throw new ClosedOutputException();
         }
     }
 

@@ -138,7 +138,8 @@ internal static class ConsumeCommand
         }
 
         await using MissingTopic missing = new(session, connection, topic);
-        using MessagePrinter printer = new(MessagePrinter.FormatOf(session, session.Get(SubscribeOptions.Raw)), isDurable: true);
+        MessageFormat format = MessagePrinter.FormatOf(session, session.Get(SubscribeOptions.Raw));
+        using MessagePrinter printer = new(format, isDurable: true, session.Interrupted);
         await new ConsumeRun(session, options, session.Get(Exec), session.Get(Drain) ?? TimeSpan.Zero, printer).RunAsync(connection, bus, topic);
     }
 

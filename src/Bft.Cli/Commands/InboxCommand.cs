@@ -29,14 +29,15 @@ internal static class InboxCommand
 
     private static async Task RunAsync(Session session, Connection connection, MessageBus bus)
     {
-        using MessagePrinter printer = new(MessagePrinter.FormatOf(session, session.Get(SubscribeOptions.Raw)), isDurable: true);
+        MessageFormat format = MessagePrinter.FormatOf(session, session.Get(SubscribeOptions.Raw));
+        using MessagePrinter printer = new(format, isDurable: true, session.Interrupted);
         ReadOptions options = new()
         {
             UntilEnd = session.Get(SubscribeOptions.UntilEnd),
             Subjects = SubscribeOptions.SubjectsOf(session),
             DuplicateWindow = session.Get(SubscribeOptions.Dedupe) ?? 0,
         };
-        await MessageLoop.RunAsync(session, connection, token => bus.ReadInboxAsync(options, token), message =>
+        await MessageLoop.RunAsync(session, connection, onlyPrints: true, token => bus.ReadInboxAsync(options, token), message =>
         {
             printer.Print("message", message);
 

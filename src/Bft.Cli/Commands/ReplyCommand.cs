@@ -54,7 +54,7 @@ internal static class ReplyCommand
         string? topic = session.Get(Topic) is { } name ? connection.ReadableTopic(name).Name : null;
         ExecCheck.AtStart(session.Get(Exec));
         ReadOptions options = new() { Subjects = SubscribeOptions.SubjectsOf(session) };
-        return MessageLoop.RunAsync(session, connection, token => bus.ServeAsync(topic, options, token), async request =>
+        return MessageLoop.RunAsync(session, connection, onlyPrints: false, token => bus.ServeAsync(topic, options, token), async request =>
         {
             HandlerResult result = request.Error is { } error ? new([], error.Description) : await Handler.RunAsync(
                 session.Get(Exec), request, session.Get(ExecTimeout) ?? ExecTimeoutDefault,

@@ -92,7 +92,7 @@ internal static class VerifyCommand
         bool isExport = IsExport(begin);
         file.AdvanceTo(begin.Start);
         CommandException.ThrowIf(session.Get(RequireHeads) && !isExport, $"{path}: the file is no export.", ExitCode.Invalid);
-        using StandardRecords output = new(flushesEachWrite: false);
+        using StandardRecords output = new(isDurable: false);
         using MessageWriter? shown = session.Get(Show) ? new MessageWriter(output, MessagePrinter.FormatOf(session, session.Get(Raw)), cluster) : null;
         try
         {

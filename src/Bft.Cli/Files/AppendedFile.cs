@@ -1,6 +1,6 @@
 namespace Bft.Cli.Files;
 
-/// <summary>An output file that successive runs append to. Records are on disk when a write returns.</summary>
+/// <summary>An output file that successive runs append to. When a write returns, its records are on disk or have left the pipe.</summary>
 internal sealed class AppendedFile : IRecordOutput
 {
     private const string Action = "write the output file";
@@ -36,6 +36,9 @@ internal sealed class AppendedFile : IRecordOutput
 
     public bool IsTerminal => _file.IsTerminal;
 
+    /// <summary>Ends the wait for a pipe's reader.</summary>
+    public CancellationToken Stop { get; init; }
+
     /// <summary>How many bytes of an unfinished write were removed when the file was opened.</summary>
     public long RemovedBytes { get; private set; }
 
@@ -53,6 +56,8 @@ internal sealed class AppendedFile : IRecordOutput
         {
             throw FileProblem.Of(Action, _path, error);
         }
+
+        _file.WaitUntilRead(Stop);
     }
 
     public void WritePieces(IEnumerable<ReadOnlyMemory<byte>> pieces, long length)
@@ -79,6 +84,8 @@ internal sealed class AppendedFile : IRecordOutput
             _ = _unfinishedAt is { } start && _file.IsOrdinary && FileProblem.Try(() => _file.Truncate(start));
             throw FileProblem.Of(Action, _path, error);
         }
+
+        _file.WaitUntilRead(Stop);
     }
 
     public void Dispose()

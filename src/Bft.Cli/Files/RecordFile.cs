@@ -94,6 +94,15 @@ internal sealed class RecordFile : IDisposable
         }
     }
 
+    /// <summary>If this is a pipe, waits until its reader has taken all that was written.</summary>
+    public void WaitUntilRead(CancellationToken stop)
+    {
+        if (!_file.CanSeek && Platform.UsesLinuxCalls)
+        {
+            PipeDrain.Wait((int)_file.SafeFileHandle.DangerousGetHandle(), stop);
+        }
+    }
+
     public void Truncate(long length)
     {
         if (Length > length)

@@ -13,13 +13,18 @@ internal static class MessageLoop
     public static Option<TimeSpan?> Timeout { get; } = Options.Timeout(
         "Give up when no message arrives for this long. Default: never, or 10s if no witness has been reached yet.");
 
+    /// <remarks>A loop that only prints also ends when nobody reads its output any more.</remarks>
     public static async Task RunAsync(
-        Session session, Connection connection, Func<CancellationToken, IAsyncEnumerable<ReceivedMessage>> read, Func<ReceivedMessage, Task> handle)
+        Session session, Connection connection, bool onlyPrints, Func<CancellationToken, IAsyncEnumerable<ReceivedMessage>> read,
+        Func<ReceivedMessage, Task> handle)
     {
         long handled = 0;
         bool isBusy = false;
         await using Patience patience = new(
-            connection.Watch, session.Get(Timeout), null, () => !Volatile.Read(ref isBusy), "no message arrived", session.Interrupted);
+            connection.Watch, session.Get(Timeout), null, () => !Volatile.Read(ref isBusy), "no message arrived", session.Interrupted)
+        {
+            IsUnwanted = () => onlyPrints && !Volatile.Read(ref isBusy) && StandardOutput.IsUnread,
+        };
         await patience.ExplainingAsync(LoopAsync(), () => $"Handled {Counted.Messages(handled)} so far.");
 
         async Task LoopAsync()

@@ -9,10 +9,11 @@ namespace Bft.Cli.Messaging;
 
 /// <summary>Prints received messages on standard output as text, raw bytes or JSON.</summary>
 /// <param name="format">The format.</param>
-/// <param name="isDurable">Whether a redirected output is flushed to disk, because the message is acknowledged next.</param>
-internal sealed class MessagePrinter(MessageFormat format, bool isDurable) : IDisposable
+/// <param name="isDurable">Whether printing waits for the disk or for a pipe's reader, because the message is acknowledged next.</param>
+/// <param name="stop">Ends the wait for a pipe's reader.</param>
+internal sealed class MessagePrinter(MessageFormat format, bool isDurable, CancellationToken stop = default) : IDisposable
 {
-    private readonly StandardRecords _output = new(isDurable);
+    private readonly StandardRecords _output = new(isDurable, stop);
 
     /// <summary>Whether a line of text has the message's key before its payload.</summary>
     public bool ShowsKeys { get; init; }

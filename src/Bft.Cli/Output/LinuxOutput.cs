@@ -21,13 +21,12 @@ internal static partial class LinuxOutput
     private const short Writable = 4;
     private const short Closed = 8; // POLLERR
 
-    public static bool IsUnread
+    public static bool IsUnread => HasError(Descriptor);
+
+    public static bool HasError(int descriptor)
     {
-        get
-        {
-            Poll poll = new() { Descriptor = Descriptor };
-            return WaitFor(ref poll, 1, 0) > 0 && (poll.Happened & Closed) != 0;
-        }
+        Poll poll = new() { Descriptor = descriptor };
+        return WaitFor(ref poll, 1, 0) > 0 && (poll.Happened & Closed) != 0;
     }
 
     public static void Write(ReadOnlySpan<byte> buffer)
@@ -61,16 +60,25 @@ internal static partial class LinuxOutput
         }
     }
 
-    /// <summary>Flushes standard output to disk if it is a file. If that fails, the last write is taken back.</summary>
+    /// <summary>Flushes a file to disk, or waits for a pipe's reader. If a flush fails, the last write is taken back.</summary>
     /// <param name="writtenBytes">The length of the last write.</param>
-    public static void Flush(int writtenBytes)
+    /// <param name="stop">Ends the wait for a pipe's reader.</param>
+    public static void Flush(int writtenBytes, CancellationToken stop)
     {
-        // Pipes and terminals answer EINVAL or EROFS, because they have nothing to flush.
-        if (Sync(Descriptor) != 0 && Marshal.GetLastPInvokeError() is not (Invalid or ReadOnly) and int errno)
+        if (Sync(Descriptor) == 0)
+        {
+            return;
+        }
+
+        // Pipes, sockets and terminals answer EINVAL or EROFS, because they have nothing to flush.
+        int errno = Marshal.GetLastPInvokeError();
+        if (errno is not (Invalid or ReadOnly))
         {
             TakeBack(writtenBytes);
             throw StandardOutput.Failure(FileProblem.Explain(errno));
         }
+
+        PipeDrain.Wait(Descriptor, stop);
     }
 
     /// <summary>Removes the bytes just written, if standard output is a file and nothing follows them.</summary>

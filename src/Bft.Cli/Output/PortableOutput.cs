@@ -31,6 +31,22 @@ internal static partial class PortableOutput
         }
     }
 
+    /// <summary>Waits until a pipe's reader has taken all that was written. Only Windows offers that to the framework.</summary>
+    public static void Flush()
+    {
+        try
+        {
+            if (OperatingSystem.IsWindows() && Output is PipeStream pipe)
+            {
+                pipe.WaitForPipeDrain();
+            }
+        }
+        catch (IOException)
+        {
+            throw new ClosedOutputException();
+        }
+    }
+
     private static AnonymousPipeClientStream? TryOpenPipe()
     {
         nint handle = OperatingSystem.IsWindows() ? GetStandardHandle(WindowsDevice) : UnixDescriptor;

@@ -4,8 +4,11 @@ using Bft.Storage;
 namespace Bft.Cli.Output;
 
 /// <summary>Standard output as the place for a subscriber's messages.</summary>
-/// <param name="flushesEachWrite">Whether to flush to disk after each write, in case the shell redirected it to a file.</param>
-internal sealed class StandardRecords(bool flushesEachWrite) : IRecordOutput
+/// <param name="isDurable">
+/// Whether the messages are committed next. A write then returns only when a file has them on disk, or a pipe's reader has taken them.
+/// </param>
+/// <param name="stop">Ends the wait for a pipe's reader.</param>
+internal sealed class StandardRecords(bool isDurable, CancellationToken stop = default) : IRecordOutput
 {
     private readonly StandardOutput _output = StandardOutput.Open();
 
@@ -15,9 +18,18 @@ internal sealed class StandardRecords(bool flushesEachWrite) : IRecordOutput
     public void Write(ReadOnlySpan<byte> records)
     {
         _output.Write(records);
-        if (flushesEachWrite && Platform.UsesLinuxCalls)
+        if (!isDurable)
         {
-            LinuxOutput.Flush(records.Length);
+            return;
+        }
+
+        if (Platform.UsesLinuxCalls)
+        {
+            LinuxOutput.Flush(records.Length, stop);
+        }
+        else
+        {
+            PortableOutput.Flush();
         }
     }
 

@@ -20,7 +20,7 @@ internal static class LastValues
     {
         await using MessageBus bus = connection.CreateBus();
         using MessagePrinter printer = new(format, isDurable: false) { ShowsKeys = true };
-        await MessageLoop.RunAsync(session, connection, token => WatchAsync(bus, topic, subjects, token), message =>
+        await MessageLoop.RunAsync(session, connection, onlyPrints: true, token => WatchAsync(bus, topic, subjects, token), message =>
         {
             printer.Print("message", message);
             return Task.CompletedTask;

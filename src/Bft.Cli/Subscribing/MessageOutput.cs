@@ -6,19 +6,19 @@ namespace Bft.Cli.Subscribing;
 /// <summary>Chooses where a subscriber's messages go.</summary>
 internal static class MessageOutput
 {
-    /// <summary>With a cursor, every write is flushed to disk, because the cursor then moves past it.</summary>
+    /// <summary>With a cursor, every write waits for the disk or for a pipe's reader, because the cursor then moves past it.</summary>
     /// <exception cref="CommandException">The output file cannot be opened.</exception>
     public static async Task<IRecordOutput> OpenAsync(Session session, MessageFormat format)
     {
         bool hasCursor = session.Get(SubscribeOptions.Cursor) is not null;
         if (session.Get(SubscribeOptions.Output) is not { } path)
         {
-            return new StandardRecords(flushesEachWrite: hasCursor);
+            return new StandardRecords(isDurable: hasCursor, session.Interrupted);
         }
 
         // Opening a named pipe waits for its reader, and cannot be cancelled.
         IRecordOutput output = await Task.Run<IRecordOutput>(() => hasCursor
-            ? new AppendedFile(path, holdsLines: format != MessageFormat.Raw)
+            ? new AppendedFile(path, holdsLines: format != MessageFormat.Raw) { Stop = session.Interrupted }
             : new ReplacedFile(path, "the output file", flushesEachWrite: false) { KeepsUnwritten = true }).WaitAsync(session.Interrupted);
         if (output is AppendedFile { RemovedBytes: > 0 and long removed })
         {
