@@ -2,7 +2,6 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Bft.Cli.Files;
-using Bft.Protocol.Model;
 
 namespace Bft.Cli.Clusters;
 
@@ -13,12 +12,6 @@ internal sealed record NamedContext(string Cluster, string? Identity = null, str
 internal sealed record ContextFile(Dictionary<string, NamedContext> Contexts, string? Current = null)
 {
     public const string Variable = "BFT_CONTEXT";
-
-    private static readonly ContextFileJson Strict = new(new JsonSerializerOptions(ContextFileJson.Default.Options)
-    {
-        UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
-        AllowDuplicateProperties = false,
-    });
 
     private static JsonTypeInfo<ContextFile> Format => ContextFileJson.Default.ContextFile;
 
@@ -51,7 +44,7 @@ internal sealed record ContextFile(Dictionary<string, NamedContext> Contexts, st
     {
         try
         {
-            ContextFile? file = File.Exists(FilePath) ? Parse(File.ReadAllText(FilePath)) : new([]);
+            ContextFile? file = File.Exists(FilePath) ? JsonSerializer.Deserialize(File.ReadAllText(FilePath), Format) : new([]);
             return file is not null && !file.Contexts.ContainsValue(null!) ? file : throw new JsonException("A context is null.");
         }
         catch (JsonException error)
@@ -75,27 +68,11 @@ internal sealed record ContextFile(Dictionary<string, NamedContext> Contexts, st
         Directory.CreateDirectory(Path.GetDirectoryName(FilePath)!);
         ReplacedFile.WriteAll(FilePath, "the contexts", [.. JsonSerializer.SerializeToUtf8Bytes(this, Format), (byte)'\n']);
     }
-
-    /// <summary>Earlier versions accepted unknown and repeated names, so those are only reported.</summary>
-    private static ContextFile? Parse(string text)
-    {
-        try
-        {
-            return JsonSerializer.Deserialize(text, Strict.ContextFile);
-        }
-        catch (JsonException error)
-        {
-            ContextFile? file = JsonSerializer.Deserialize(text, Format);
-            Session.Warn(PlainText.Escape(
-                $"warning: {FilePath}: {error.Path} is unknown or appears twice, so a setting has no effect. "
-                + "A context has the settings cluster, identity and data."));
-            return file;
-        }
-    }
 }
 
 [JsonSourceGenerationOptions(
     JsonSerializerDefaults.Web, WriteIndented = true, AllowTrailingCommas = true, ReadCommentHandling = JsonCommentHandling.Skip,
-    RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
+    RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true,
+    UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow, AllowDuplicateProperties = false)]
 [JsonSerializable(typeof(ContextFile))]
 internal sealed partial class ContextFileJson : JsonSerializerContext;
