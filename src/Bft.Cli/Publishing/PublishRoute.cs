@@ -13,15 +13,12 @@ internal sealed class PublishRoute(Publisher publisher, Message template, SendOp
     private BoundedChannel? _channel;
     private Func<Message, Message>? _encode;
     private (long TimeMs, Message Message) _stamped;
-    private BodyBuilder? _judge;
-    private bool _hasWarned;
 
     private bool NeedsTime => options.DeliverAfter is not null || options.TimeToLive is not null;
 
     /// <summary>Checks the group and finds the recipients' keys, before any input is read.</summary>
     public async Task OpenAsync(Session session, Connection connection)
     {
-        _judge = new BodyBuilder(connection.Cluster.Limits);
         _bus = connection.CreateBus();
         if (session.Get(PatternOptions.Group) is { } group)
         {
@@ -63,19 +60,6 @@ internal sealed class PublishRoute(Publisher publisher, Message template, SendOp
             _stamped = (now.ToUnixTimeMilliseconds(), template with { Headers = [.. time, .. template.Headers ?? []] });
         }
 
-        // A message that fits only without the time was published by earlier versions, so it still is.
-        Message message = _stamped.Message with { Payload = payload };
-        if (NeedsTime || _judge!.WhyIllegal(message) is null || _judge.WhyIllegal(template with { Payload = payload }) is not null)
-        {
-            return message;
-        }
-
-        if (!_hasWarned)
-        {
-            _hasWarned = true;
-            Session.Warn("warning: a message has no room for its time, so a table counts it as old as its stream.");
-        }
-
-        return template with { Payload = payload };
+        return _stamped.Message with { Payload = payload };
     }
 }
