@@ -61,9 +61,6 @@ public sealed partial class ClusterFile
     /// <value>One line each, which starts with the file's name and the line number and is safe to print.</value>
     public IReadOnlyList<string> Warnings { get; internal init; } = [];
 
-    /// <summary>The topic patterns that can hardly be meant. Each has a warning, and makes <c>bft check</c> fail.</summary>
-    internal IReadOnlyList<string> SuspectPatterns { get; init; } = [];
-
     /// <summary>64 hexadecimal digits.</summary>
     internal string Nonce { get; }
 

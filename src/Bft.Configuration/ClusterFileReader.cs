@@ -67,7 +67,6 @@ internal sealed class ClusterFileReader(string file)
                 Edge = edge,
                 Blocked = fields.Texts("blocked"),
                 Warnings = [.. _warnings, .. topicsReader.Warnings],
-                SuspectPatterns = topicsReader.SuspectPatterns,
             };
             return (followers.Length == 0 ? read : read.With(read.Committee)).WithOrganisations(organisations);
         }

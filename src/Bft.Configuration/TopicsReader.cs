@@ -18,9 +18,6 @@ internal sealed class TopicsReader(StrictYaml yaml, ClientEntry[] clients)
     /// <summary>All warnings, in file order.</summary>
     public List<string> Warnings { get; } = [];
 
-    /// <summary>The patterns that can hardly be meant. Each has a warning.</summary>
-    public List<string> SuspectPatterns { get; } = [];
-
     public TopicPolicy[] Read(YamlNode node) => [.. yaml.Pairs(node, "topics").Select(pair => Policy(pair.Key, pair.Value))];
 
     private TopicPolicy Policy(YamlNode key, YamlNode value)
@@ -49,11 +46,10 @@ internal sealed class TopicsReader(StrictYaml yaml, ClientEntry[] clients)
 
         if (suspicion is not null)
         {
-            SuspectPatterns.Add(pattern);
-            Warnings.Add(yaml.Warning(
+            throw yaml.Fault(
                 node,
-                $"the topic pattern '{pattern}' probably misses the topics that you mean, so a wider entry may apply to "
-                + $"them. {suspicion}"));
+                $"the topic pattern '{pattern}' probably misses the topics that you mean, so a wider entry would apply to "
+                + $"them. {suspicion} If a topic really has this name, write a prefix of it and a *.");
         }
 
         return pattern;

@@ -19,7 +19,6 @@ public sealed class WarningTests
         TopicPolicy policy = file.PolicyFor(new("news"))!;
         Assert.True(policy is { RetainBytes: null, RetainAge: null, RetainHistoryAge: null }, policy.ToString());
         Assert.Equal(warnings, file.Warnings.Count(warning => warning.Contains("means no limit", StringComparison.Ordinal)));
-        Assert.Empty(file.SuspectPatterns);
         Assert.Empty(ClusterFile.Parse(file.ToYaml(), "again").Warnings);
     }
 
@@ -62,14 +61,12 @@ public sealed class WarningTests
     [InlineData("orders–eu", "U+2013")]
     [InlineData("orders.＊", "U+FF0A")]
     [InlineData("\"a\\u202eb\"", @"'a\u202eb'")]
-    public void A_pattern_that_can_hardly_be_meant_loads_with_a_warning(string pattern, string advice)
+    public void A_pattern_that_can_hardly_be_meant_is_refused(string pattern, string advice)
     {
-        ClusterFile file = WithTopic($"{pattern}: {{}}");
+        string error = Assert.Throws<ClusterFileException>(() => WithTopic($"{pattern}: {{}}")).Message;
 
-        string warning = Assert.Single(file.Warnings);
-        Assert.StartsWith($"c.yaml:{Made().ToYaml().Count(letter => letter == '\n') + 1}: ", warning, StringComparison.Ordinal);
-        Assert.Contains(advice, warning, StringComparison.Ordinal);
-        Assert.Equal([file.Topics[^1].Pattern], file.SuspectPatterns);
+        Assert.StartsWith($"c.yaml:{Made().ToYaml().Count(letter => letter == '\n') + 1}: ", error, StringComparison.Ordinal);
+        Assert.Contains(advice, error, StringComparison.Ordinal);
     }
 
     [Theory]

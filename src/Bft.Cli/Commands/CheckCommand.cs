@@ -5,7 +5,6 @@ using Bft.Cli.Output;
 using Bft.Cli.Proofs;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
-using Bft.Protocol.Model;
 
 namespace Bft.Cli.Commands;
 
@@ -29,8 +28,8 @@ internal static class CheckCommand
               bft check cluster.yaml --quiet
 
             The check needs no key and no network. With --quiet it prints only the cluster id, and any warnings. It
-            exits with 1 if the file is invalid, or if a topic pattern can hardly be meant, such as "orders.>".
-            It shows the address and pins that apply to each witness, and names the entries that are not used.
+            exits with 1 if the file is invalid. It shows the address and pins that apply to each witness, and names the
+            entries that are not used.
             """,
     };
 
@@ -45,10 +44,6 @@ internal static class CheckCommand
 
         session.Event("check", fields => Write(fields, folder, cluster));
         session.Answer(TerminalText.Lines(session.IsQuiet ? [cluster.Genesis.Cluster.ToString()] : Describe(cluster)));
-        string suspect = string.Join(", ", cluster.SuspectPatterns.Select(pattern => $"'{pattern}'"));
-        CommandException.ThrowIf(
-            suspect.Length > 0,
-            PlainText.Escape($"{folder.ClusterFilePath} has topic patterns that can hardly be meant: {suspect}. Correct them as the warnings say."));
     }
 
     private static ClusterFolder FolderOf(Session session) => (session.Get(File), session.Has(Options.Cluster)) switch
@@ -90,7 +85,7 @@ internal static class CheckCommand
 
     private static void Write(Utf8JsonWriter fields, ClusterFolder folder, ClusterFile cluster)
     {
-        fields.WriteBoolean("ok", cluster.SuspectPatterns.Count == 0);
+        fields.WriteBoolean("ok", true);
         fields.WriteString("cluster", cluster.Genesis.Cluster.ToString());
         fields.WriteString("name", cluster.Genesis.Name);
         fields.WriteString("file", folder.ClusterFilePath);
