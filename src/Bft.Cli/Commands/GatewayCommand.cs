@@ -250,12 +250,19 @@ internal static class GatewayCommand
         int iterations = session.Get(Iterations) is not { } text ? PasswordHash.UsualIterations
             : Quantity.Count(text) is >= PasswordHash.IterationsMin and <= PasswordHash.IterationsMax and long count ? (int)count
             : throw new CommandException(ExitCode.Usage, "--iterations must be a number from 10,000 to 10,000,000.");
-        string? password = await Task.Run(() => Console.IsInputRedirected ? Console.ReadLine() : ReadHidden(session)).WaitAsync(session.Interrupted);
+        string? password = await Task.Run(() => Console.IsInputRedirected ? ReadPiped() : ReadHidden(session)).WaitAsync(session.Interrupted);
         string hash = string.IsNullOrEmpty(password)
             ? throw new CommandException(ExitCode.Usage, "the password is empty. Write it as one line on standard input.")
             : PasswordHash.Of(Encoding.UTF8.GetBytes(password), iterations).ToString();
         session.Answer(hash);
         session.Event("password", fields => fields.WriteString("hash", hash));
+    }
+
+    /// <summary>Unlike the console's reader, this one knows a byte-order mark.</summary>
+    private static string? ReadPiped()
+    {
+        using StreamReader input = new(StandardDescriptors.OpenInput());
+        return input.ReadLine();
     }
 
     private static string ReadHidden(Session session)
