@@ -7,6 +7,7 @@ x-bft: &bft
   pull_policy: never
   # The dashboard, and a gateway without passwords, listen only on loopback, which a published port cannot reach.
   # So all services share the host's network, and every one of them binds to 127.0.0.1.
+  # They run as the image's user and not as you, so those two must admit every user of the machine.
   network_mode: host
   read_only: true
   cap_drop: [ALL]
@@ -64,10 +65,11 @@ services:
       - --http=127.0.0.1:${BFT_HTTP_PORT:-8080}
       - --amqp=127.0.0.1:${BFT_AMQP_PORT:-5672}
       - --vhost=/=amqp
+      - --allow-any-local-user
 
   dashboard:
     <<: *server
-    command: [dashboard, --identity=dashboard, "--port=${BFT_DASHBOARD_PORT:-7480}"]
+    command: [dashboard, --identity=dashboard, --allow-any-local-user, "--port=${BFT_DASHBOARD_PORT:-7480}"]
 
 volumes:
   state:

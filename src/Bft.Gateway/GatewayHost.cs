@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Bft.Client;
 using Bft.Configuration;
+using Bft.Gateway.Amqp;
 using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.ServiceDefaults;
@@ -31,6 +32,7 @@ internal static class GatewayHost
             return;
         }
 
+        RetentionCheck.Require(client, options);
         string folder = client.Cluster.FolderOf(client.Identity, key => Path.Combine(
             client.DataDirectory!, "gateway", $"{client.Cluster.Committee.Cluster.ToString()[..16]}-{key.ToString()[..16]}"));
         FileDisk.At(folder);

@@ -43,8 +43,14 @@ internal sealed record GatewayOptions
     /// <summary>Such a gateway signs nothing for its clients, so it needs neither users nor TLS.</summary>
     public bool IsOnlyPublic => PublicTopics.Count > 0 && !AllTopics.Any() && Mqtt is null;
 
-    /// <summary>Null lets every client of this machine do all that the gateway's key may do.</summary>
+    /// <summary>Null lets the programs of root and of the gateway's own user do all that its key may do.</summary>
     public UserFile? Users { get; init; }
+
+    /// <summary>Whether a gateway without <see cref="Users"/> serves every user of this machine.</summary>
+    public bool AllowsAnyLocalUser { get; init; }
+
+    /// <summary>Whether queues may use a topic whose retention deletes messages that still wait.</summary>
+    public bool AllowsRetentionLoss { get; init; }
 
     /// <summary>The TLS certificate of all listeners with its key, followed by its chain. Null means no TLS.</summary>
     public X509Certificate2Collection? Certificates { get; init; }
@@ -118,6 +124,7 @@ internal sealed record GatewayOptions
         : AllTopics.Count() > Limits.Topics ? $"that is more than {Limits.Topics} topics. Raise --limit topics."
         : AllTopics.Distinct().Count() != AllTopics.Count() ? "a topic is named twice in --topic and --root."
         : Mqtt is not null && AllTopics.Any(topic => !NameMap.IsName(topic.Name)) ? "MQTT cannot name a topic that contains + or #."
+        : AllowsAnyLocalUser && Users is not null ? "use only one of --allow-any-local-user and --users."
         : AllowsPlaintext && Certificates is not null ? "use only one of --no-tls and --tls-cert."
         : (Users is null || (Certificates is null && !AllowsPlaintext))
             && new[] { Mqtt, Http, Amqp }.FirstOrDefault(at => at is not null && !IPAddress.IsLoopback(at.Address)) is { } open

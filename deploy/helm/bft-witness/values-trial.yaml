@@ -24,6 +24,8 @@ gateway:
   topics: [rates]
   root: misc
   vhosts: [{name: /, topic: amqp}]
+  # The user that `kubectl port-forward` connects as depends on the node's runtime.
+  extraArgs: [--allow-any-local-user]
   persistence:
     size: 1Gi
   resources:

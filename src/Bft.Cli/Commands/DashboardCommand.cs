@@ -3,6 +3,7 @@ using System.Net;
 using Bft.Cli.Clusters;
 using Bft.Cli.Dashboard;
 using Bft.Configuration;
+using Bft.ServiceDefaults;
 using Bft.Storage;
 
 namespace Bft.Cli.Commands;
@@ -18,19 +19,23 @@ internal static class DashboardCommand
         Description = $"The port on 127.0.0.1 for the dashboard; 0 takes any free one. Default: {DashboardServer.DefaultPort}, or a free one if that is taken.",
     };
 
+    public static Option<bool> AnyLocalUser { get; } = new(PeerLogin.Option)
+    {
+        Description = "Let every user of this machine use this identity's rights without a password, and not only you and root.",
+    };
+
     public static Command Create() => new Subcommand(
         "dashboard", "Show the cluster, its topics and its proofs in a web browser.", RunAsync)
     {
-        Takes = [Options.Cluster, Options.Identity, Port, .. HostOptions.OfClient],
+        Takes = [Options.Cluster, Options.Identity, Port, AnyLocalUser, .. HostOptions.OfClient],
         Examples = """
             Examples:
               bft dashboard --cluster cluster/cluster.yaml
               bft demo --dashboard
 
             This command is the verifying client: it holds the key and checks every message and proof, and the browser only
-            shows the result. It listens on 127.0.0.1 without a password, so every user of this machine can read what the
-            identity may read. To see it from another machine, use `ssh -L`. When cluster.yaml or the key file changes, the
-            dashboard reads both again.
+            shows the result. It listens on 127.0.0.1, and answers only you and root. To see it from another machine, use
+            `ssh -L`. When cluster.yaml or the key file changes, the dashboard reads both again.
             """,
     };
 
@@ -57,7 +62,8 @@ internal static class DashboardCommand
         Connection connection = Open(session);
         try
         {
-            await using DashboardServer server = await DashboardServer.StartAsync(connection.Client, port);
+            await using DashboardServer server =
+                await DashboardServer.StartAsync(connection.Client, port, session.Get(AnyLocalUser));
             Task waiting = AnnounceAndWaitAsync(session, server);
             while (await Task.WhenAny(waiting, Task.Delay(WatchInterval)) != waiting)
             {

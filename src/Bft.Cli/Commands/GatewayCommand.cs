@@ -67,6 +67,11 @@ internal static class GatewayCommand
         Description = "Do not add the header bft-publisher to AMQP messages, so that their headers arrive as they were sent.",
     };
 
+    private static readonly Option<bool> RetentionLoss = new("--allow-retention-loss")
+    {
+        Description = "Serve AMQP queues and HTTP workers although a topic's retention can delete messages that still wait.",
+    };
+
     private static readonly Option<bool> NoTls = new("--no-tls")
     {
         Description = "Listen without TLS in a private network, such as that of containers. Passwords and messages are readable there.",
@@ -87,6 +92,7 @@ internal static class GatewayCommand
         Takes =
         [
             Options.Cluster, Options.Identity, Mqtt, Http, Amqp, Topics, Root, Public, VirtualHostOption.Option, Users,
+            DashboardCommand.AnyLocalUser, RetentionLoss,
             Certificate, Key, NoTls, Origins, Limit, NoPublisher, NoPublisherHeader, Standby, ReplaceState,
             NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, .. HostOptions.OfClient,
             new Subcommand("password", "Read a password from standard input, and print its hash for the users file.", HashAsync)
@@ -111,7 +117,7 @@ internal static class GatewayCommand
 
             The gateway signs every message with its key, and verifies every message that it delivers. It acknowledges a
             message only when a quorum has certified it. An address other than loopback needs --users, and --tls-cert with
-            --tls-key or else --no-tls, unless the gateway has only --public topics.
+            --tls-key or else --no-tls, unless the gateway has only --public topics. Without --users, it serves only you and root.
             The gateway reads the users and the certificate again when they change, and on SIGHUP. It also follows cluster.yaml.
             """,
     };
@@ -164,6 +170,8 @@ internal static class GatewayCommand
             AllowedOrigins = [.. session.Get(Origins).Select(OriginOf)],
             HasPublisherProperty = !session.Get(NoPublisher),
             HasPublisherHeader = !session.Get(NoPublisherHeader),
+            AllowsAnyLocalUser = session.Get(DashboardCommand.AnyLocalUser),
+            AllowsRetentionLoss = session.Get(RetentionLoss),
             AllowsPlaintext = session.Get(NoTls),
             Collector = HostOptions.CollectorOf(session),
             Log = new StreamWriter(StandardOutput.Open(), bufferSize: 32 * 1024),

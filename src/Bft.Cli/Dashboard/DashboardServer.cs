@@ -19,16 +19,23 @@ internal sealed class DashboardServer : IAsyncDisposable
         + "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
     private readonly WebApplication _server;
+    private readonly bool _allowsAnyLocalUser;
     private DashboardApi _api;
 
-    private DashboardServer(WebApplication server, DashboardApi api) => (_server, _api) = (server, api);
+    private DashboardServer(WebApplication server, DashboardApi api, bool allowsAnyLocalUser)
+    {
+        _server = server;
+        _api = api;
+        _allowsAnyLocalUser = allowsAnyLocalUser;
+    }
 
     public Uri Address => new(_server.Urls.First());
 
     /// <param name="client">Reads and verifies.</param>
     /// <param name="port">Null for the default port, or any other if that is taken.</param>
+    /// <param name="allowsAnyLocalUser">Whether users other than root and this process's may read.</param>
     /// <exception cref="CommandException">The port cannot be used.</exception>
-    public static async Task<DashboardServer> StartAsync(BftClient client, int? port)
+    public static async Task<DashboardServer> StartAsync(BftClient client, int? port, bool allowsAnyLocalUser = false)
     {
         WebApplicationBuilder builder = WebHosts.CreateBuilder();
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
@@ -38,7 +45,7 @@ internal sealed class DashboardServer : IAsyncDisposable
             kestrel.Limits.MaxRequestBodySize = Receipt.LengthMax;
             kestrel.Listen(IPAddress.Loopback, port ?? DefaultPort);
         });
-        DashboardServer dashboard = new(builder.Build(), new DashboardApi(client));
+        DashboardServer dashboard = new(builder.Build(), new DashboardApi(client), allowsAnyLocalUser);
         dashboard._server.Run(dashboard.AnswerAsync);
         try
         {
@@ -49,7 +56,7 @@ internal sealed class DashboardServer : IAsyncDisposable
         {
             await dashboard.DisposeAsync();
             return port is null
-                ? await StartAsync(client, 0)
+                ? await StartAsync(client, 0, allowsAnyLocalUser)
                 : throw new CommandException(ExitCode.Machine, $"cannot listen on 127.0.0.1:{port}: {error.GetBaseException().Message}. Choose another --port.");
         }
     }
@@ -93,14 +100,26 @@ internal sealed class DashboardServer : IAsyncDisposable
         await file.CopyToAsync(http.Response.Body, http.RequestAborted);
     }
 
+    private string? WhyRefused(HttpContext http)
+    {
+        IPEndPoint server = new(http.Connection.LocalIpAddress!, http.Connection.LocalPort);
+        IPEndPoint client = new(http.Connection.RemoteIpAddress!, http.Connection.RemotePort);
+        if (!_allowsAnyLocalUser && PeerLogin.WhyRefused(server, client) is { } reason)
+        {
+            return $"{reason} `bft dashboard {PeerLogin.Option}` lets every local user read with its key.";
+        }
+
+        return IsOwnPage(http.Request) ? null : "The dashboard answers only its own page, opened as 127.0.0.1 or localhost.";
+    }
+
     private Task AnswerAsync(HttpContext http)
     {
         IHeaderDictionary headers = http.Response.Headers;
         (headers.ContentSecurityPolicy, headers.XContentTypeOptions, headers.CacheControl) = (Policy, "nosniff", "no-store");
-        if (!IsOwnPage(http.Request))
+        if (WhyRefused(http) is { } reason)
         {
             (http.Response.StatusCode, http.Response.ContentType) = (StatusCodes.Status403Forbidden, "text/plain");
-            return http.Response.WriteAsync("The dashboard answers only its own page, opened as 127.0.0.1 or localhost.\n", http.RequestAborted);
+            return http.Response.WriteAsync($"{reason}\n", http.RequestAborted);
         }
 
         return http.Request.Path.StartsWithSegments("/api", StringComparison.Ordinal) ? _api.AnswerAsync(http) : SendFileAsync(http);

@@ -147,7 +147,8 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
     {
         await using BftClient forDashboard = Connect(cluster, DevFolder.Client, StatusHistory.AnswerTime);
         await using BftClient forGateway = Connect(cluster, DevFolder.Gateway, TimeSpan.FromSeconds(5));
-        await using DashboardServer dashboard = await DashboardServer.StartAsync(forDashboard, session.Get(Dashboard));
+        await using DashboardServer dashboard =
+            await DashboardServer.StartAsync(forDashboard, session.Get(Dashboard), allowsAnyLocalUser: true);
         GatewayOptions options = OptionsOf(forGateway);
         DevService gateway = new("ready on", (log, stop) => GatewayHost.RunAsync(forGateway, options with { Log = log }, stop), Show);
         DevService ordering = new("", (_, stop) => orderers.RunAsync(forGateway, isFollowing: options.Amqp is not null, stop), Show);
@@ -182,6 +183,8 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
             Amqp = servesAmqp ? AddressOf(Amqp, 5672) : null,
             VirtualHosts = servesAmqp ? hosts : [],
             Topics = [new Topic("*"), .. servesAmqp ? hosts.Select(host => host.Topic) : []],
+            AllowsAnyLocalUser = true,
+            AllowsRetentionLoss = true, // A refusal would also stop the witnesses, without which nobody can mend the topic.
             Log = TextWriter.Null,
         };
         CommandException.ThrowIfAny(options.WhyIllegal());

@@ -1,5 +1,3 @@
-using Bft.Configuration;
-
 namespace Bft.Gateway.Amqp;
 
 /// <summary>Owns the virtual hosts: it restores them from the gateway's own topic, and runs them.</summary>
@@ -11,6 +9,7 @@ internal sealed class AmqpBroker
     private readonly Signal _left = new();
     private readonly TaskCompletionSource _restored = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile HostFeed[] _feeds = [];
+    private string[] _risks = [];
 
     public AmqpBroker(Hub hub, StateTopic state)
     {
@@ -22,6 +21,7 @@ internal sealed class AmqpBroker
         hub.Holds.OnAsked += AddNeeds;
         hub.Access.Changed += () => ForAllClients(client => client.CheckRights());
         hub.OnTopicsChanged += () => ForAllClients(client => client.CheckRights());
+        hub.OnTopicsChanged += WarnOfRisks;
         Gauge("bft_gateway_amqp_queues", _ => 1, "AMQP queues.");
         Gauge("bft_gateway_amqp_consumers", queue => queue.Consumers.All.Count, "The consumers of all AMQP queues.");
         Gauge("bft_gateway_amqp_ready_messages", queue => queue.Store.Ready, "Messages that wait in AMQP queues.");
@@ -191,15 +191,18 @@ internal sealed class AmqpBroker
         }
     }
 
+    /// <summary>Logs each risk once. It was accepted at the start, or an admin has caused it since.</summary>
     public void WarnOfRisks()
     {
-        ClusterFile cluster = Hub.Client.Cluster;
-        foreach (VirtualHostOptions host in Hub.Options.VirtualHosts)
+        using (Hub.StateLock.Enter())
         {
-            if (cluster.WhyAtRisk(host.Topic, cluster.NameOf(Hub.Client.Identity)!) is { } warning)
+            string[] risks = [.. RetentionCheck.Risks(Hub.Client, Hub.Options)];
+            foreach (string risk in risks.Except(_risks, StringComparer.Ordinal))
             {
-                Hub.Monitoring.Log.QueuesAtRisk(warning);
+                Hub.Monitoring.Log.QueuesAtRisk(risk);
             }
+
+            _risks = risks;
         }
     }
 }

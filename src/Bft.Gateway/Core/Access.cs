@@ -1,8 +1,10 @@
+using System.Net;
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Bft.Configuration;
+using Bft.ServiceDefaults;
 using Bft.Wire.Dialing;
 using Microsoft.Extensions.Logging;
 
@@ -46,6 +48,12 @@ internal sealed class Access
                 $"cannot use the certificate {certificate} with the key {key}: {error.GetBaseException().Message}", error);
         }
     }
+
+    /// <summary>Returns why a connection may not log in, or null. Without a users file, its local user decides.</summary>
+    public string? WhyRefused(IPEndPoint server, IPEndPoint client) =>
+        _users is null && !_options.AllowsAnyLocalUser && PeerLogin.WhyRefused(server, client) is { } reason
+            ? $"{reason} Start the gateway with --users, or with {PeerLogin.Option} to let every local user act with its key."
+            : null;
 
     /// <summary>Returns null if the name or the password is wrong.</summary>
     public async Task<User?> AuthenticateAsync(string? name, byte[]? password, CancellationToken cancellationToken) =>

@@ -71,6 +71,11 @@ internal sealed class ClientListener : IDisposable
                     $"The gateway has {_connectionsMax} {_protocol} connections. Raise --limit connections.");
             }
 
+            if (_hub.Access.WhyRefused((IPEndPoint)socket.LocalEndPoint!, (IPEndPoint)socket.RemoteEndPoint!) is { } reason)
+            {
+                throw new AuthenticationException(reason);
+            }
+
             await using Stream stream = await OpenAsync(socket);
             PipeReader input = PipeReader.Create(stream, new(bufferSize: BufferBytes, leaveOpen: true, useZeroByteReads: true));
             PipeWriter output = PipeWriter.Create(stream, new(minimumBufferSize: BufferBytes, leaveOpen: true));

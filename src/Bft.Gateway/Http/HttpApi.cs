@@ -46,6 +46,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
                 throw new Problem(404, "This gateway serves only /topics/T/proofs and /topics/T/receipts/POSITION of its public topics.");
             }
 
+            _guard.CheckLocalUser(http.Connection);
             _guard.CheckSite(http);
             await (http.WebSockets.IsWebSocketRequest ? ServeMqttAsync(http) : RouteAsync(http, route, name, proof));
         }

@@ -4,9 +4,19 @@ using Microsoft.AspNetCore.Http;
 
 namespace Bft.Gateway;
 
-/// <summary>Checks Host, Origin and the password. Without the first two, any web page could publish through a browser.</summary>
+/// <summary>Checks who is asking. Without the checks of Host and Origin, any web page could publish through a browser.</summary>
 internal sealed class RequestGuard(Hub hub)
 {
+    /// <exception cref="Problem">The gateway has no users file, and another user of this machine is asking.</exception>
+    public void CheckLocalUser(ConnectionInfo connection)
+    {
+        IPEndPoint server = new(connection.LocalIpAddress!, connection.LocalPort);
+        if (hub.Access.WhyRefused(server, new IPEndPoint(connection.RemoteIpAddress!, connection.RemotePort)) is { } reason)
+        {
+            throw new Problem(403, reason);
+        }
+    }
+
     /// <exception cref="Problem">The request comes from another site, or by another name.</exception>
     public void CheckSite(HttpContext http)
     {

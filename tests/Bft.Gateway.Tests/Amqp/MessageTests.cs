@@ -215,7 +215,7 @@ public sealed class MessageTests(GatewayCluster cluster)
     public async Task What_retention_deletes_from_a_queue_is_logged_without_a_consumer()
     {
         await using LocalGateway gateway = await cluster.StartAsync(
-            options => options.WithAmqp("brief-amqp") with { Limits = new() { CachedBytes = 1024 } });
+            options => options.WithAmqp("brief-amqp") with { AllowsRetentionLoss = true, Limits = new() { CachedBytes = 1024 } });
         using RawAmqp client = await gateway.OpenAmqpAsync();
         await client.DeclareAsync("q");
         await client.ConfirmAsync(Publish("", "q", new string('x', 2000)));

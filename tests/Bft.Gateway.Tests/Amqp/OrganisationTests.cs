@@ -4,6 +4,7 @@ using Bft.Amqp.Tests.Support;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Storage;
 using static Bft.Gateway.Tests.Amqp.AmqpSteps;
@@ -112,10 +113,25 @@ public sealed class OrganisationTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task U2_U4_a_quiet_queue_outlasts_a_busy_one_and_a_lost_disk_while_finished_messages_are_deleted()
+    public async Task A_virtual_host_starts_only_once_the_retention_of_its_topic_waits_for_it()
     {
         await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*"], ["*"]) { RetainBytes = 500_000 }));
+
+        PolicyException refusal = await Assert.ThrowsAsync<PolicyException>(() => StartAsync("acme"));
+
+        Assert.Contains("`bft topic edit acme/orders --until-done gate@acme`", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("--allow-retention-loss", refusal.Message, StringComparison.Ordinal);
+        await ChangeAsync("acme", edit => edit.KeepUntilDone(Orders, ["gate"]));
+        await using LocalGateway gateway = new(_cluster, "gate", options => options.WithAmqp(Orders)) { KeyFile = KeyOf("acme") };
+        await gateway.StartAsync();
+    }
+
+    [Fact]
+    public async Task U2_U4_a_quiet_queue_outlasts_a_busy_one_and_a_lost_disk_while_finished_messages_are_deleted()
+    {
+        await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*"], ["*"])));
         await using LocalGateway gateway = await StartAsync("acme");
+        await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*"], ["*"]) { RetainBytes = 500_000 }));
         await gateway.LogsAsync("bft topic edit acme/orders --until-done gate@acme");
         await ChangeAsync("acme", edit => edit.KeepUntilDone(Orders, ["gate"]));
         using (RawAmqp client = await gateway.OpenAmqpAsync())

@@ -38,7 +38,7 @@ internal static class AmqpWorkload
         [
             "gateway", "--cluster", cluster.ClusterPath, "--identity", BenchCluster.PublisherName(0),
             "--amqp", string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{port}"),
-            "--vhost", $"/={MqttLoadClient.Topic.Name}", "--stop-with-input",
+            "--vhost", $"/={MqttLoadClient.Topic.Name}", "--allow-retention-loss", "--stop-with-input",
         ]));
         try
         {
