@@ -175,6 +175,8 @@ public static class Planted
         new("gateway-reads-at-one-correct", "a run relies on what f + 1 witnesses hold"),
         new("gateway-end-ignores-single-tips", "a search ends with any n − f lists, whatever they show"),
         new("gateway-marks-no-repeats", "the messages that a start routes again are not marked as redelivered"),
+        new("gateway-ages-behind-body", "messages expire while their consumer waits for a large body"),
+        new("gateway-ignores-delay", "a delayed job enters its queues at once"),
         new("gateway-releases-own-snapshot", "a run tells the witnesses that it is done with its newest snapshot"),
         new("gateway-sends-no-heartbeats", "an idle run writes nothing, so a standby takes it for dead"),
         new("order-quorum-too-small", "the votes of g + 1 orderers are a quorum"),

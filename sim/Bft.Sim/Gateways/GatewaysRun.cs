@@ -84,6 +84,7 @@ internal sealed class GatewaysRun
             }
 
             Finish();
+            new LiveQueueRun(Random, Ledger).Run();
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

@@ -15,6 +15,7 @@ internal sealed class Ledger(GatewaysRun run)
         ["one-active"] = "thresholds",
         ["until-done"] = "until-done",
         ["failover"] = "validity",
+        ["due-times"] = "validity",
         ["exception"] = "no-crash",
     };
 

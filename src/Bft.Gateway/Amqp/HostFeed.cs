@@ -316,7 +316,7 @@ internal sealed class HostFeed : IHostEvents
     {
         QueuedMessage origin = new(stream, entry.Position.Sequence.Value, entry.Position.Index)
         {
-            ExpiresAt = entry.Envelope.Expires?.ToUnixTimeMilliseconds() ?? 0,
+            ExpiresAt = content.ExpiresAt,
             IsRedelivered = entry.IsPossibleRepeat,
         };
 

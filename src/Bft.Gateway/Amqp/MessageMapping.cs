@@ -120,12 +120,15 @@ internal sealed class MessageMapping(Hub hub)
 
         BasicProperties properties = CarriedBy(entry) ?? DerivedFrom(entry);
         bool keepsUser = properties.Find(Property.UserId) is null || MarksOf(entry).HasFlag(PublishMarks.UserChecked);
-        return Complete(
+        Content content = Complete(
             exchange is null && key is null ? Topology.TopicExchange : WireText.Of(exchange.GetValueOrDefault().Span),
             key is { } given ? WireText.Of(given.Span) : WireText.FromUnicode(entry.Message.Subject.Replace('/', '.')),
             keepsUser ? properties : properties.Without(Property.UserId),
             entry.Message.Payload,
             entry.Publisher);
+        content.DueAt = entry.Envelope.Due?.ToUnixTimeMilliseconds() ?? 0;
+        content.ExpiresAt = entry.Envelope.Expires?.ToUnixTimeMilliseconds() ?? 0;
+        return content;
     }
 
     private static ReadOnlyMemory<byte> DigitsOf(long number)

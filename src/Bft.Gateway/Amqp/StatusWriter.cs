@@ -47,8 +47,8 @@ internal sealed class StatusWriter(AmqpBroker broker)
         .. broker.Feeds.SelectMany(feed => feed.Host.Topology.AllQueues
             .Where(queue => !queue.Name.StartsWith(Topology.ReplyQueue, StringComparison.Ordinal))
             .Select(queue => new QueueFigures(
-                feed.Options.Name, WireText.ToUnicode(queue.Name), queue.IsSaved, queue.Store.Ready, queue.Unacked,
-                    queue.Consumers.All.Count))),
+                feed.Options.Name, WireText.ToUnicode(queue.Name), queue.IsSaved, queue.Store.Ready,
+                queue.Unacked + queue.Delayed.Count, queue.Consumers.All.Count))),
     ];
 
     private async Task<int> ReportAsync(bool isRunning, CancellationToken cancellationToken)

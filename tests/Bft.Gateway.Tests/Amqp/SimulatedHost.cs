@@ -163,7 +163,8 @@ internal sealed class SimulatedHost : IHostEvents
     private static CursorPosition PositionAt(int count) =>
         new(new Sequence((ulong)(count / BatchLength)), MessagesTaken: count % BatchLength);
 
-    private static Content Copy(Content content) => new(content.Exchange, content.RoutingKey, content.Properties, content.Body);
+    private static Content Copy(Content content) =>
+        new(content.Exchange, content.RoutingKey, content.Properties, content.Body) { DueAt = content.DueAt };
 
     private int NextIn(int stream) =>
         Host.Streams.Position.PositionOf(IdOf(stream)) is var at ? ((int)at.Next.Value * BatchLength) + at.MessagesTaken : 0;

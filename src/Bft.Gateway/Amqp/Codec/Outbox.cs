@@ -8,6 +8,9 @@ internal sealed class Outbox(Outbox.Budget budget)
     private const int CopiedBytesMax = 8 * 1024;
     private const int ChunkBytes = 32 * 1024;
 
+    /// <summary>Two such bodies fill an outbox.</summary>
+    private const int LargeBodyBytes = 256 * 1024;
+
     [ThreadStatic]
     private static FieldWriter? _arguments;
 
@@ -16,6 +19,8 @@ internal sealed class Outbox(Outbox.Budget budget)
     private FieldWriter? _chunk;
     private long _bytes;
     private long _takenBytes;
+    private volatile int _largeBodies;
+    private int _takenLargeBodies;
     private bool _isClosed;
 
     /// <summary>Is set when there is something to take.</summary>
@@ -27,6 +32,8 @@ internal sealed class Outbox(Outbox.Budget budget)
 
     /// <summary>Whether a further message may be delivered.</summary>
     public bool HasRoom => !_isClosed && !IsEnding && Bytes < budget.Share;
+
+    public bool IsSendingLargeBody => !_isClosed && !IsEnding && _largeBodies > 0;
 
     /// <summary>Whether the connection is about to close, and so gets only replies and confirms.</summary>
     public bool IsEnding { get; set; }
@@ -66,6 +73,7 @@ internal sealed class Outbox(Outbox.Budget budget)
                 return;
             }
 
+            _largeBodies += body.Length >= LargeBodyBytes ? 1 : 0;
             Append(FrameType.Method, channel, method.Written);
             AppendHead(FrameType.Header, channel, 12 + properties.Bytes.Length)
                 .U16(Frame.BasicClass).U16(0).U64((ulong)body.Length).Raw(properties.Bytes.Span).U8(Frame.End);
@@ -86,6 +94,7 @@ internal sealed class Outbox(Outbox.Budget budget)
         {
             EndChunk();
             (List<ReadOnlyMemory<byte>> parts, _parts, _takenBytes) = (_parts, [], _bytes);
+            _takenLargeBodies = _largeBodies;
             return parts;
         }
     }
@@ -96,6 +105,8 @@ internal sealed class Outbox(Outbox.Budget budget)
         {
             Count(-_takenBytes);
             _takenBytes = 0;
+            _largeBodies -= _takenLargeBodies;
+            _takenLargeBodies = 0;
         }
     }
 

@@ -193,7 +193,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         (string name, bool isSilent) = (channel.QueueNamed(arguments.ShortText()), arguments.Bits()[0]);
         client.RequireRead();
         MessageQueue queue = channel.RequireQueue(name);
-        FieldWriter reply = FieldWriter.Of(Method.QueuePurgeOk).Count(queue.Store.Ready);
+        FieldWriter reply = FieldWriter.Of(Method.QueuePurgeOk).Count(queue.Store.Ready + queue.Delayed.Count);
         queue.Purge();
         if (queue.IsSaved)
         {
@@ -209,7 +209,8 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         (bool ifUnused, bool ifEmpty, bool isSilent) = arguments.Bits();
         client.RequireRead();
         MessageQueue? queue = Topology.FindQueue(name) is null ? null : channel.RequireQueue(name);
-        string? obstacle = ifEmpty && queue is { Store.Ready: > 0 } or { DeadLetters.IsHeld: true } ? "not empty"
+        bool hasMessages = queue is { Store.Ready: > 0 } or { Delayed.Count: > 0 } or { DeadLetters.IsHeld: true };
+        string? obstacle = ifEmpty && hasMessages ? "not empty"
             : ifUnused && queue?.Consumers.All.Count > 0 ? "in use"
             : null;
         FieldWriter reply = obstacle is null

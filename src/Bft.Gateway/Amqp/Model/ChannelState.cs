@@ -121,6 +121,9 @@ internal sealed class ChannelState
         }
     }
 
+    /// <summary>Tells whether the prefetch limits allow a consumer one more message.</summary>
+    public bool HasCreditFor(QueueConsumer consumer) => consumer.HasCredit && (!consumer.NeedsAck || HasRoomForUnacked);
+
     /// <summary>If the answer is no, the channel resumes the consumer when that has changed.</summary>
     public bool CanDeliverTo(QueueConsumer consumer)
     {

@@ -103,6 +103,33 @@ internal sealed class Consumers(bool isSingle)
         return _turns.First?.Value;
     }
 
+    /// <summary>Tells what the consumers that have room for a message are waiting for, if it is only a body.</summary>
+    /// <param name="isFetching">Whether the queue is held up by a fetch.</param>
+    public BodyWait WaitFor(bool isFetching)
+    {
+        BodyWait wait = BodyWait.None;
+        for (int i = 0; i < (isSingle ? Math.Min(1, _all.Count) : _all.Count); i++)
+        {
+            Outbox outbox = _all[i].Channel.Connection.Outbox;
+            if (!_all[i].Channel.HasCreditFor(_all[i]))
+            {
+                continue;
+            }
+
+            if (isFetching && outbox.HasRoom)
+            {
+                return BodyWait.Fetching;
+            }
+
+            if (outbox.IsSendingLargeBody)
+            {
+                wait = BodyWait.Sending;
+            }
+        }
+
+        return wait;
+    }
+
     public void EndTurn(QueueConsumer consumer)
     {
         _turns.Remove(consumer.Node);

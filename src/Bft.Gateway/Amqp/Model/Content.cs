@@ -1,3 +1,5 @@
+using System.Numerics;
+
 namespace Bft.Gateway.Amqp;
 
 /// <summary>A message as consumers get it. All queues that hold the message in memory share one.</summary>
@@ -20,6 +22,12 @@ internal sealed class Content(string exchange, string routingKey, BasicPropertie
     /// <summary>The length of a large message whose body is only at the witnesses, or 0. Such a content serves only for routing.</summary>
     public int MissingBodyBytes { get; set; }
 
+    /// <summary>When a delayed job is due, in milliseconds since 1970, or 0.</summary>
+    public long DueAt { get; set; }
+
+    /// <summary>When its sender's envelope says that it expires, in the same unit, or 0.</summary>
+    public long ExpiresAt { get; set; }
+
     /// <summary>Further routing keys, from the headers CC and BCC.</summary>
     public IReadOnlyList<string> Copies { get; init; } = [];
 
@@ -31,6 +39,9 @@ internal sealed class Content(string exchange, string routingKey, BasicPropertie
 
     public int Bytes => Overhead + body.Length + MissingBodyBytes + properties.Bytes.Length
         + (Copies.Count == 0 ? 0 : Copies.Sum(key => 32 + (2 * key.Length))) + (Original?.Bytes - body.Length ?? 0);
+
+    /// <inheritdoc cref="QueuedMessage.Magnitude"/>
+    public byte Magnitude => (byte)(BitOperations.Log2((uint)Bytes - 1) + 1);
 
     /// <summary>The property "expiration" in milliseconds, or null if it is missing or invalid.</summary>
     public long? TimeToLiveMs => properties.Find(Property.Expiration) is { } text

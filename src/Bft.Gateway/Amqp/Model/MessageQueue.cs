@@ -1,5 +1,3 @@
-using System.Numerics;
-
 namespace Bft.Gateway.Amqp;
 
 /// <summary>A queue's rules: who gets which message, and which messages expire or make room.</summary>
@@ -7,12 +5,13 @@ internal sealed class MessageQueue : Declaration
 {
     private const int WindowBytesMin = 64 * 1024;
     private const int FastDrainMs = 2000;
-    private const int AwaitedRecheckMs = 100;
+    private const int StoppedRecheckMs = 100;
 
     private readonly VirtualHost _host;
     private readonly UnsavedSettlements? _unsaved;
     private readonly QueueExpiry? _expiry;
-    private QueuedMessage? _awaited; // a large message that would have gone straight to a consumer
+    private readonly QueueClock _clock = new();
+    private bool _hasLimits; // A queue that never drops a message need not watch its consumers for the clock.
     private long _windowBytes;
     private long _fetchedAt;
     private long _untilReadAhead;
@@ -26,6 +25,8 @@ internal sealed class MessageQueue : Declaration
         Store = new MessageStore(host, number, settings.IsDurable);
         Consumers = new Consumers(settings.HasSingleConsumer);
         DeadLetters = new DeadLetters(host, this);
+        Delayed = new DelayedJobs(host, this);
+        _hasLimits = settings is not { TimeToLiveMs: null, LengthMax: null, BytesMax: null };
         _unsaved = UnsavedSettlements.MatterFor(settings) ? new(Store, settings) : null;
         _expiry = settings.UnusedMs is { } unused ? new(host, this, unused) : null;
     }
@@ -41,8 +42,10 @@ internal sealed class MessageQueue : Declaration
 
     public DeadLetters DeadLetters { get; }
 
-    /// <summary>Where it holds messages, including its waiting dead letters.</summary>
-    public MessageStore[] Stores => [Store, DeadLetters.Store];
+    public DelayedJobs Delayed { get; }
+
+    /// <summary>Where it holds messages, including its waiting dead letters and delayed jobs.</summary>
+    public MessageStore[] Stores => [Store, DeadLetters.Store, Delayed.Later, Delayed.Due];
 
     /// <summary>The messages that consumers have, and the dead letters that wait.</summary>
     public long Unacked => Store.Taken + DeadLetters.Store.Ready;
@@ -77,7 +80,7 @@ internal sealed class MessageQueue : Declaration
     {
         _host.Scheduler.Effort++;
         message.BodyBytes = Settings.BytesMax is null ? 0 : content.Body.Length + content.MissingBodyBytes;
-        message.Magnitude = (byte)(BitOperations.Log2((uint)content.Bytes - 1) + 1);
+        message.Magnitude = content.Magnitude;
         long timeToLive = Math.Min(Settings.TimeToLiveMs ?? long.MaxValue, content.TimeToLiveMs ?? long.MaxValue);
         if (timeToLive != long.MaxValue && (message.ExpiresAt == 0 || arrivedAt + timeToLive < message.ExpiresAt))
         {
@@ -87,6 +90,12 @@ internal sealed class MessageQueue : Declaration
         // After a crash the queue may seem fuller than it was when this message was confirmed.
         bool isRejected = Settings.Overflow != Overflow.DropHead && !_host.IsRecovering
             && (Store.Ready + 1 > Settings.LengthMax || Store.ReadyBytes + message.BodyBytes > Settings.BytesMax);
+        _hasLimits |= message.ExpiresAt != 0;
+        if (Store.Ready == 0)
+        {
+            _clock.Reset();
+        }
+
         Store.Add(message, (int)Math.Min(content.Properties.Priority, Settings.PriorityMax));
         if (content.MissingBodyBytes == 0)
         {
@@ -105,8 +114,13 @@ internal sealed class MessageQueue : Declaration
         }
         else
         {
-            _awaited = Store.Ready == 1 && content.MissingBodyBytes > 0 && Consumers.Peek() is not null ? message : _awaited;
             KeepContentIfRoom(message);
+            SetClock();
+            if (_clock.IsStopped && message.ExpiresAt != 0)
+            {
+                _clock.Spare(message.ExpiresAt);
+            }
+
             DropOverflow();
             _host.Schedule(this);
         }
@@ -117,6 +131,7 @@ internal sealed class MessageQueue : Declaration
     /// <summary>Does one piece of work, and returns whether there may be more.</summary>
     public bool Step()
     {
+        SetClock();
         if (DropOverflow() || DropDeadHead())
         {
             return true;
@@ -124,18 +139,21 @@ internal sealed class MessageQueue : Declaration
 
         // The head may have expired a moment ago, and then its timer fires at once.
         QueuedMessage? head = Store.Peek();
-        if (head is { ExpiresAt: > 0 })
+        if (_clock.IsStopped)
         {
-            _host.SetTimer(this, IsAwaited(head) ? _host.Now + AwaitedRecheckMs : head.ExpiresAt);
+            _host.SetTimer(this, _host.Now + StoppedRecheckMs);
+        }
+        else if (head is { ExpiresAt: > 0 })
+        {
+            _host.SetTimer(this, head.ExpiresAt + _clock.LagMs);
         }
 
         // Deliveries come first, or a dead letter that returns to this queue could push out a message with a consumer.
         if (head is null || IsDead(head) || Consumers.Peek() is not { } consumer || !HasContent(head))
         {
-            return DeadLetters.Step();
+            return DeadLetters.Step() || Delayed.Step();
         }
 
-        _awaited = null;
         Deliver(consumer, head);
         return true;
     }
@@ -212,6 +230,8 @@ internal sealed class MessageQueue : Declaration
             AddMissing(DeadLetters.Store, bytes, missing);
         }
 
+        AddMissing(Delayed.Due, bytes, missing);
+
         // The next fetch begins when half of these are delivered, so that the consumers do not wait for it.
         _untilReadAhead = AddMissing(Store, bytes, missing) / 2;
         return missing;
@@ -243,6 +263,7 @@ internal sealed class MessageQueue : Declaration
     public void Purge()
     {
         Store.Clear(includesTaken: false);
+        Delayed.Clear();
         if (DeadLetters.IsHeld)
         {
             DeadLetters.DropAll("it was purged while its dead letters waited for room");
@@ -257,7 +278,7 @@ internal sealed class MessageQueue : Declaration
         if (Settings.IsAutoDelete && Consumers.All.Count == 0 && !IsDeleted)
         {
             // RabbitMQ deletes it at a clean stop too, but then no client has asked for the loss.
-            long dropped = IsSaved && _host.IsStopping ? Store.Ready + Store.Taken : 0;
+            long dropped = IsSaved && _host.IsStopping ? Store.Ready + Store.Taken + Delayed.Count : 0;
             _host.Events.OnDropped(this, dropped, "the queue is auto-delete, and the gateway's stop has ended its last consumer");
             _host.Topology.Delete(this);
         }
@@ -289,6 +310,7 @@ internal sealed class MessageQueue : Declaration
         Consumers.All.Reverse().ToList().ForEach(consumer => consumer.Channel.OnQueueDeleted(consumer));
         Store.FindHeldRejections().ForEach(message => Settle(message, Settlement.Reject));
         Store.Clear(includesTaken: true);
+        Delayed.Clear();
     }
 
     /// <summary>Returns how many messages fill the window of so many bytes, or 0 if the store ends within it.</summary>
@@ -339,19 +361,34 @@ internal sealed class MessageQueue : Declaration
     }
 
     private bool IsDead(QueuedMessage message) =>
-        message.IsLost || (message.ExpiresAt != 0 && message.ExpiresAt <= _host.Now && !IsAwaited(message))
+        message.IsLost || (message.ExpiresAt != 0 && message.ExpiresAt <= _clock.Read(_host.Now))
         || IsOverDeliveryLimit(message);
 
-    /// <summary>Tells whether a consumer waits only for the gateway to fetch the body. No TTL or length limit ends that.</summary>
-    private bool IsAwaited(QueuedMessage? message) =>
-        _awaited is not null && message?.Position == _awaited.Position && Consumers.Peek() is not null;
+    /// <summary>G6: while a consumer waits only for a body, no message expires or makes room.</summary>
+    private void SetClock()
+    {
+        if (Consumers.All.Count == 0 || Store.Peek() is not { } head)
+        {
+            _clock.Reset();
+            return;
+        }
+
+        _hasLimits |= head.ExpiresAt != 0;
+#if PLANTED
+        _hasLimits &= !Crypto.Planted.Is("gateway-ages-behind-body");
+#endif
+        if (_hasLimits)
+        {
+            _clock.Set(Consumers.WaitFor(isFetching: head.Content is null || _clock.IsStopped), _host.Now);
+        }
+    }
 
     /// <summary>A waiting message can be so too, because earlier releases saved their waiting dead letters as messages.</summary>
     private bool IsOverDeliveryLimit(QueuedMessage message) => Settings.IsQuorum && message.Returns > Settings.ReturnsMax;
 
     private bool DropOverflow()
     {
-        bool drops = Settings.Overflow == Overflow.DropHead && IsTooLong && !IsAwaited(Store.Peek());
+        bool drops = Settings.Overflow == Overflow.DropHead && IsTooLong && !_clock.IsStopped;
         if (drops)
         {
             DeadLetters.Add(Store.Peek()!, DeathCause.TooLong);

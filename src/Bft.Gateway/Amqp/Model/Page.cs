@@ -15,6 +15,7 @@ internal sealed class Page : ISaved
     private List<QueuedMessage>? _messages = [];
     private byte[]? _encoded;
     private MessagePosition[]? _oldest;
+    private long? _earliestExpiry;
     private int _added;
     private int _next; // No message before this one is fresh.
     private long _indexBytes;
@@ -51,6 +52,9 @@ internal sealed class Page : ISaved
     /// <summary>The messages, of which some may be gone. Reading them decodes the page.</summary>
     public List<QueuedMessage> Messages => _messages ?? Decode();
 
+    /// <summary>Reading it leaves the page encoded.</summary>
+    public long EarliestExpiry => _earliestExpiry ??= Inspect().Min(message => message.ExpiresAt);
+
     public void Add(QueuedMessage message)
     {
         (message.Page, message.Slot) = (this, (ushort)_added++);
@@ -66,8 +70,7 @@ internal sealed class Page : ISaved
     }
 
     /// <summary>Returns where the messages are that are not gone, and leaves the page encoded.</summary>
-    public IEnumerable<MessagePosition> Positions() =>
-        (IsEncoded ? PageCodec.Decode(_encoded!, _store.Host.Streams) : Live()).Select(message => message.Position);
+    public IEnumerable<MessagePosition> Positions() => Inspect().Select(message => message.Position);
 
     public MessagePosition[] OldestOfEachStream()
     {
@@ -125,6 +128,7 @@ internal sealed class Page : ISaved
     public void OnChanged()
     {
         _oldest = null;
+        _earliestExpiry = null;
         if (_store.IsSaved && !_isChanged)
         {
             _isChanged = true;
@@ -137,6 +141,8 @@ internal sealed class Page : ISaved
         _isChanged = false;
         Put(_encoded ?? PageCodec.Encode(Live()));
     }
+
+    private List<QueuedMessage> Inspect() => IsEncoded ? PageCodec.Decode(_encoded!, _store.Host.Streams) : Live();
 
     private List<QueuedMessage> Live() => Messages.FindAll(message => message.State != MessageState.Gone);
 

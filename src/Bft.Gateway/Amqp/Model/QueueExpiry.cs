@@ -42,7 +42,8 @@ internal sealed class QueueExpiry(VirtualHost host, MessageQueue queue, long unu
         }
         else
         {
-            host.Events.OnDropped(queue, queue.Store.Ready, "the queue was unused for longer than its x-expires");
+            host.Events.OnDropped(
+                queue, queue.Store.Ready + queue.Delayed.Count, "the queue was unused for longer than its x-expires");
             host.Topology.Delete(queue);
         }
     }

@@ -64,7 +64,14 @@ internal static class SavedTopology
                 PageCodec.MarkRedelivered(page);
             }
 
-            (priority == DeadLetters.Priority ? queue.DeadLetters.Store : queue.Store).Restore((int)priority, pageNumber, page);
+            MessageStore store = priority switch
+            {
+                DeadLetters.Priority => queue.DeadLetters.Store,
+                DelayedJobs.LaterPriority => queue.Delayed.Later,
+                DelayedJobs.DuePriority => queue.Delayed.Due,
+                _ => queue.Store,
+            };
+            store.Restore((int)priority, pageNumber, page);
         }
 
         foreach (MessageQueue deleted in host.Topology.DeletedQueues)

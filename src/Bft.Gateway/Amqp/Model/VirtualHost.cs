@@ -118,6 +118,10 @@ internal sealed class VirtualHost
     public Routing Route(QueuedMessage origin, Content content, long arrivedAt)
     {
         Routing routing = Reaches(content) ? Routing.Queued : Routing.Unroutable;
+        bool isDelayed = content.DueAt != 0 && content.DueAt > Now;
+#if PLANTED
+        isDelayed &= !Crypto.Planted.Is("gateway-ignores-delay");
+#endif
         foreach (MessageQueue queue in _targets)
         {
             QueuedMessage message = new(origin.Stream, origin.Sequence, origin.Index)
@@ -125,7 +129,14 @@ internal sealed class VirtualHost
                 ExpiresAt = origin.ExpiresAt,
                 IsRedelivered = origin.IsRedelivered || MayRepeat(origin),
             };
-            routing = queue.Enqueue(message, content, arrivedAt) ? routing : Routing.Rejected;
+            if (isDelayed)
+            {
+                queue.Delayed.Add(message, content);
+            }
+            else if (!queue.Enqueue(message, content, Math.Max(arrivedAt, content.DueAt)))
+            {
+                routing = Routing.Rejected;
+            }
         }
 
         return routing;
