@@ -43,7 +43,10 @@ internal sealed class Mailboxes(Hub hub)
         http.Request.Allow("subject", "key", "timeout");
         responder = await AllowedNameAsync(user, responder, cancellationToken);
         Message request = http.Request.Message(body);
-        SendOptions options = new() { MsgId = http.Request.Id() };
+
+        // An answer finds its request by the id, so one user's late answer must not fit another's request.
+        string? id = http.Request.Id();
+        SendOptions options = new() { MsgId = id is null || user.Name.Length == 0 ? id : $"{user.Name}:{id}" };
         ReceivedMessage answer = await hub.Bus.RequestAsync(responder, request, http.Request.Timeout(), options, cancellationToken);
         await http.AnswerAsync(fields => MessageJson.WriteReceived(fields, answer));
     }

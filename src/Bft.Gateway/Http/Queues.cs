@@ -13,6 +13,9 @@ internal sealed class Queues(Hub hub)
     private const int JobsMax = 4096;
     private const int FetchMax = 256;
 
+    /// <summary>A member reads so many finished jobs of each sender again when it opens.</summary>
+    private const int DuplicateWindow = 10_000;
+
     private readonly Lock _lock = new();
     private readonly Dictionary<(Topic Topic, string Group), Member> _members = []; // bound: the limit on queues
     private readonly Dictionary<string, Lease> _leases = new(StringComparer.Ordinal); // bound: JobsMax for each member
@@ -176,7 +179,13 @@ internal sealed class Queues(Hub hub)
         {
             if (!_members.TryGetValue((topic, group), out Member? member))
             {
-                ConsumeOptions usual = new() { Group = group, MaxAckPending = JobsMax, IsolateSuspects = false };
+                ConsumeOptions usual = new()
+                {
+                    Group = group,
+                    MaxAckPending = JobsMax,
+                    IsolateSuspects = false,
+                    DuplicateWindow = DuplicateWindow,
+                };
                 ConsumeOptions options = usual with { AckWait = ackWait ?? usual.AckWait, MaxDeliver = maxDeliver ?? usual.MaxDeliver };
                 member = _members[(topic, group)] = new Member(topic, options, OpenAsync(topic, options, MakeRoom((topic, group))));
             }

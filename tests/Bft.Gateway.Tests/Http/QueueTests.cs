@@ -57,6 +57,29 @@ public sealed class QueueTests(GatewayCluster cluster)
         Assert.Equal(HttpStatusCode.NotFound, await gateway.PostAsync("/queues/unserved?group=others"));
     }
 
+    [Fact]
+    public async Task A_post_that_is_repeated_with_its_idempotency_key_is_one_job()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        string topic = $"/topics/{gateway.Name}", queue = $"/queues/{gateway.Name}?group=workers&ackWait=10m&count=10";
+        await PostAsync("order-7", "two chairs");
+        await gateway.PostAsync(Text(Assert.Single(await FetchAsync(gateway, queue)), "ack"));
+        await PostAsync("order-7", "two chairs");
+        await gateway.RestartAsync();
+        await PostAsync("order-7", "two chairs");
+        await PostAsync("order-8", "two chairs");
+
+        Assert.Equal("order-8", Text(Assert.Single(await FetchAsync(gateway, queue)), "id"));
+
+        async Task PostAsync(string key, string body)
+        {
+            using HttpRequestMessage request = new(HttpMethod.Post, topic) { Content = new StringContent(body) };
+            request.Headers.Add("Idempotency-Key", key);
+            using HttpResponseMessage answer = await gateway.Http.SendAsync(request);
+            answer.EnsureSuccessStatusCode();
+        }
+    }
+
     private static string Text(JsonElement job, string field) => job.GetProperty(field).GetString()!;
 
     private static async Task<JsonElement[]> FetchAsync(LocalGateway gateway, string path)
