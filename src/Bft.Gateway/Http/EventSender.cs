@@ -12,6 +12,9 @@ namespace Bft.Gateway;
 /// <summary>Writes one stream of Server-Sent Events. It takes messages only as fast as the client reads them.</summary>
 internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User user, SubjectFilter? filter)
 {
+    private const string GapAdvice = "Retention or a restore has taken messages that this reader has not read. "
+        + "To go on without them, POST /cursors/NAME?acceptGaps, or read with the parameter allowGaps.";
+
     private const int BytesPerFlush = 64 * 1024;
 
     /// <summary>One pass looks at this many messages at most, because it holds the lock.</summary>
@@ -22,9 +25,10 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
     private readonly Signal _signal = new();
     private readonly List<(Entry? Entry, string? Id, SlotsSkipped? Gap)> _events = []; // bound: StepsPerPass, and the topic's streams
     private bool _hasMovedSinceId;
+    private bool _isAtGap; // The reader has passed the gap, so the client must get no further id.
     private ulong _purgedUpTo;
 
-    /// <summary>Runs until the client leaves or loses its right, or the gateway stops.</summary>
+    /// <summary>Runs until the client leaves or loses its right, the gateway stops, or a gap ends the stream.</summary>
     public async Task RunAsync(Start start, CancellationToken cancellationToken)
     {
         EventIds.Source source = new(ids, start.Position);
@@ -33,6 +37,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
         {
             source.OnMoved(gap.Stream);
             _events.Add((null, null, gap));
+            _isAtGap = start.StopsAtGap;
         });
         await using ITimer timer = hub.Time.SetEvery(Tick, _signal);
         hub.Monitoring.CountConnection(1);
@@ -50,6 +55,11 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
             {
                 Take(start.Feed, reader, source);
                 WriteEvents();
+                if (_isAtGap)
+                {
+                    await source.FirstSaved.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    return;
+                }
 
                 // A reader whose filter hides all messages must move on too, or it would miss a deleted part of them.
                 long now = hub.Time.MonotonicMs;
@@ -101,7 +111,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
 
             for (int steps = 0, bytes = 0; steps < StepsPerPass && bytes < BytesPerFlush; steps++)
             {
-                if (reader.TryRead() is not { } entry)
+                if (reader.TryRead() is not { } entry || _isAtGap)
                 {
                     return;
                 }
@@ -157,12 +167,16 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
         output.Write("\n\n"u8);
     }
 
-    private void WriteGap(SlotsSkipped gap) => WriteEvent("event: skipped\n", fields =>
+    private void WriteGap(SlotsSkipped gap) => WriteEvent(_isAtGap ? "event: gap\n" : "event: skipped\n", fields =>
     {
-        fields.WriteString("event", "skipped");
+        fields.WriteString("event", _isAtGap ? "gap" : "skipped");
         fields.WriteString("stream", gap.Stream.ToString());
         fields.WriteNumber("first", gap.First.Value);
         fields.WriteNumber("floor", gap.Floor.Value);
+        if (_isAtGap)
+        {
+            fields.WriteString("detail", GapAdvice);
+        }
     });
 
     private void WriteMessage(Entry entry, string? id)
@@ -191,6 +205,9 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
     /// <param name="IsReset">Whether the client's last id is unknown, so that messages may be missed or repeated.</param>
     internal sealed record Start(TopicFeed Feed, Cursor Position, bool IsReset)
     {
+        /// <summary>Whether the stream ends where unread messages are gone.</summary>
+        public bool StopsAtGap { get; init; }
+
         public ulong PurgedUpTo { get; } = Feed.PurgedUpTo;
     }
 }

@@ -23,7 +23,7 @@ internal sealed class EventStreams(Hub hub)
     public async Task ServeAsync(HttpContext http, User user, Topic topic)
     {
         HttpRequest request = http.Request;
-        request.Allow("subject", "cursor", "from", "lastEventId");
+        request.Allow("subject", "cursor", "from", "lastEventId", "allowGaps");
         string[] subjects = request.Filters();
         SubjectFilter? filter = subjects.Length == 0 ? null
             : SubjectFilter.WhyIllegal(subjects) is { } why ? throw new Problem(400, why)
@@ -48,7 +48,13 @@ internal sealed class EventStreams(Hub hub)
 
     public async Task CommitAsync(HttpContext http, User user, string name, byte[] body)
     {
-        http.Request.Allow("id");
+        if (http.Request.Flag("acceptGaps"))
+        {
+            await AcceptGapsAsync(http, user, name);
+            return;
+        }
+
+        http.Request.Allow("id", "acceptGaps");
         string id = http.Request.Text("id") ?? (string?)http.Request.Headers["Last-Event-ID"]
             ?? Encoding.UTF8.GetString(body).Trim();
         bool isBeyondEnd = hub.StateLock.Locked(() => _cursors.Find(user, name)) is { } saved
@@ -62,7 +68,7 @@ internal sealed class EventStreams(Hub hub)
         await hub.StateLock.Locked(() => _cursors.CommitAsync(user, name,
             cursor => cursor is not null && hub.Topics.Open(cursor.Topic) is { } feed
             ? Resolve(id, feed) ?? throw new Problem(400, "The event id is unknown, so the cursor has not moved.")
-            : throw new Problem(404, $"There is no cursor '{name}'. GET /topics/TOPIC?cursor=NAME creates one.")));
+            : throw NoCursor(name)));
     }
 
     public Task DeleteAsync(HttpContext http, User user, string name)
@@ -77,6 +83,9 @@ internal sealed class EventStreams(Hub hub)
         hub.OnPurged += (kept, _) => ids.OnPurged(kept);
         return ids;
     }
+
+    private static Problem NoCursor(string name) =>
+        new(404, $"There is no cursor '{name}'. GET /topics/TOPIC?cursor=NAME creates one.");
 
     private static bool IsEventSource(HttpRequest request) =>
         request.Headers.Accept.ToString().Contains("text/event-stream", StringComparison.OrdinalIgnoreCase);
@@ -108,66 +117,118 @@ internal sealed class EventStreams(Hub hub)
             return false;
         }
 
+        const string Failure = "The event id is ahead of this gateway, and the witnesses have not confirmed it in time.";
+        Cursor end = await AskAsync(user, token => hub.Client.GetHeadAsync(topic, token), Failure, cancellationToken);
+        return !known.Raise(end).Covers(position);
+    }
+
+    /// <summary>Each user has one question at a time, so that it delays neither other users nor the feeds for long.</summary>
+    private async Task<T> AskAsync<T>(
+        User user, Func<CancellationToken, Task<T>> ask, string failure, CancellationToken cancellationToken)
+    {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, hub.Stopping);
         limit.CancelAfter(EndTimeout);
+        SemaphoreSlim own = _checks.GetOrAdd(user.Name, _ => new SemaphoreSlim(1));
         try
         {
-            return !known.Raise(await FindEndAsync(user, topic, limit.Token)).Covers(position);
+            await own.WaitAsync(limit.Token);
+            try
+            {
+                using RateLimitLease permit = await hub.Topics.Searches.AcquireAsync(1, limit.Token);
+                return await ask(limit.Token);
+            }
+            finally
+            {
+                own.Release();
+            }
         }
         catch (Exception error) when (error is BftException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
-            throw new Problem(503, "The event id is ahead of this gateway, and the witnesses have not confirmed it in time.");
+            throw new Problem(503, failure);
         }
     }
 
-    /// <summary>Each user has one search at a time, so that wrong ids delay neither other users nor the feeds for long.</summary>
-    private async Task<Cursor> FindEndAsync(User user, Topic topic, CancellationToken cancellationToken)
+    /// <summary>Returns the position before the oldest messages that the witnesses keep.</summary>
+    private async Task<Cursor> FindOldestAsync(User user, TopicFeed feed, CancellationToken cancellationToken)
     {
-        SemaphoreSlim own = _checks.GetOrAdd(user.Name, _ => new SemaphoreSlim(1));
-        await own.WaitAsync(cancellationToken);
-        try
+        // A stream that the gateway has read and that is not listed is gone altogether.
+        Cursor oldest = hub.StateLock.Locked(feed.Head.Copy);
+        const string Failure = "The witnesses have not said in time where the topic begins.";
+        foreach (StreamInfo stream in await AskAsync(
+            user, token => hub.Client.GetStreamsAsync(feed.Topic, null, token), Failure, cancellationToken))
         {
-            using RateLimitLease permit = await hub.Topics.Searches.AcquireAsync(1, cancellationToken);
-            return await hub.Client.GetHeadAsync(topic, cancellationToken);
+            oldest.Forget(stream.Stream);
+            if (!stream.Start.IsFirst)
+            {
+                oldest.Set(stream.Stream, new CursorPosition(stream.Start));
+            }
         }
-        finally
-        {
-            own.Release();
-        }
+
+        return oldest;
     }
+
+    private async Task AcceptGapsAsync(HttpContext http, User user, string name)
+    {
+        http.Request.Allow("acceptGaps");
+        TopicFeed feed = hub.StateLock.Locked(() => OpenFeed(_cursors.Find(user, name)?.Topic ?? throw NoCursor(name)));
+        Cursor oldest = await FindOldestAsync(user, feed, http.RequestAborted);
+        http.Response.StatusCode = StatusCodes.Status204NoContent;
+        await hub.StateLock.Locked(
+            () => _cursors.CommitAsync(user, name, cursor => cursor?.Topic == feed.Topic ? oldest : throw NoCursor(name)));
+    }
+
+    private TopicFeed OpenFeed(Topic topic) => hub.Topics.Open(topic) is { IsReady: true } feed ? feed
+        : throw new Problem(503, "The topic cannot be read yet, because too few witnesses answer or the gateway is catching up.");
 
     private async Task<EventSender.Start> BeginAsync(HttpRequest request, User user, Topic topic)
     {
-        bool isBeyondEnd = await IsBeyondEndAsync(user, topic, IdIn(request), request.HttpContext.RequestAborted);
+        CancellationToken aborted = request.HttpContext.RequestAborted;
+        bool isBeyondEnd = await IsBeyondEndAsync(user, topic, IdIn(request), aborted);
         if (isBeyondEnd && !IsEventSource(request))
         {
             throw new Problem(410, $"{BeyondEnd} Start again without it.");
+        }
+
+        // What was deleted before a reader began must not look like a gap when it resumes.
+        Cursor oldest = new(topic);
+        if (hub.StateLock.Locked(() => FindFeedToList(request, user, topic, isBeyondEnd)) is { } listed)
+        {
+            oldest = await FindOldestAsync(user, listed, aborted);
         }
 
         EventSender.Start? start = null;
         Task saved = Task.CompletedTask;
         using (hub.StateLock.Enter())
         {
-            TopicFeed feed = hub.Topics.Open(topic) is { IsReady: true } ready ? ready
-                : throw new Problem(503,
-                    "The topic cannot be read yet, because too few witnesses answer or the gateway is catching up.");
+            TopicFeed feed = OpenFeed(topic);
             if (request.Text("cursor") is { } name)
             {
-                saved = _cursors.CommitAsync(user, name, named => (start = StartOf(request, feed, named, isBeyondEnd)).Position);
+                saved = _cursors.CommitAsync(
+                    user, name, named => (start = StartOf(request, feed, named, oldest, isBeyondEnd)).Position);
             }
 
-            start ??= StartOf(request, feed, named: null, isBeyondEnd);
+            start ??= StartOf(request, feed, named: null, oldest, isBeyondEnd);
         }
 
         await saved;
         return start;
     }
 
-    private EventSender.Start StartOf(HttpRequest request, TopicFeed feed, Cursor? named, bool isBeyondEnd)
+    /// <summary>Returns the feed if a new reader begins with its oldest message, and the memory does not reach so far.</summary>
+    private TopicFeed? FindFeedToList(HttpRequest request, User user, Topic topic, bool isBeyondEnd)
+    {
+        TopicFeed feed = OpenFeed(topic);
+        bool resumes = (!isBeyondEnd && Resolve(IdIn(request), feed) is not null)
+            || (request.Text("cursor") is { } name && _cursors.Find(user, name) is not null);
+        bool isInMemory = feed.Recent.Before(new Cursor(topic), feed.Head) is not null;
+        return resumes || isInMemory || request.Text("from") is not (null or "earliest") ? null : feed;
+    }
+
+    private EventSender.Start StartOf(HttpRequest request, TopicFeed feed, Cursor? named, Cursor oldest, bool isBeyondEnd)
     {
         Cursor fresh = request.Text("from") switch
         {
-            null or "earliest" => new Cursor(feed.Topic),
+            null or "earliest" => oldest,
             "latest" => feed.Now(),
             _ => throw new Problem(400, "The parameter 'from' must be earliest or latest."),
         };
@@ -179,8 +240,9 @@ internal sealed class EventStreams(Hub hub)
         string? id = IdIn(request);
         Cursor? known = (isBeyondEnd ? null : Resolve(id, feed)) ?? named;
         bool isReset = isBeyondEnd || (known is null && !string.IsNullOrEmpty(id));
+        bool stopsAtGap = !request.Flag("allowGaps") && (known is not null || request.Text("cursor") is not null);
         return isReset && !IsEventSource(request)
             ? throw new Problem(410, "The event id is unknown. Start again without it, or use a cursor.")
-            : new(feed, known ?? fresh, isReset);
+            : new(feed, known ?? fresh, isReset) { StopsAtGap = stopsAtGap };
     }
 }

@@ -1,0 +1,78 @@
+using System.Net;
+using System.Text.Json;
+using Bft.Client;
+using Bft.Messaging;
+using Bft.Protocol.Model;
+
+namespace Bft.Gateway.Tests;
+
+[Collection(GatewayClusterCollection.Name)]
+public sealed class GapTests(GatewayCluster cluster)
+{
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task A_gap_stops_a_cursor_and_an_event_id_until_it_is_accepted()
+    {
+        const string Path = "/topics/brief-gap";
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Topics = [new("brief-gap")] });
+        await gateway.PostAsync(Path, "read");
+        string id = (await EventStreamTests.ReadAsync(gateway, $"{Path}?cursor=c", 1))[0].Id;
+        await gateway.PostAsync($"/cursors/c?id={id}");
+        await gateway.PostAsync(Path, "lost");
+        await gateway.StopAsync();
+        await WhenDeletedAsync(cluster.Witnesses, "other", "brief-gap");
+        await gateway.StartAsync();
+
+        foreach (string query in new[] { "cursor=c", "cursor=c", $"lastEventId={id}" })
+        {
+            // The stream ends by itself.
+            string events = await gateway.Http.GetStringAsync($"{Path}?{query}");
+            Assert.DoesNotContain("id: ", events[events.IndexOf("event: gap", StringComparison.Ordinal)..], StringComparison.Ordinal);
+        }
+
+        Assert.Equal("skipped", await FirstAsync("cursor=c&allowGaps", "event"));
+        Assert.Equal(HttpStatusCode.NotFound, await gateway.PostAsync("/cursors/missing?acceptGaps"));
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync("/cursors/c?acceptGaps"));
+        await gateway.PostAsync(Path, "next");
+        Assert.Equal("next", await FirstAsync("cursor=c", "payload"));
+
+        async Task<string?> FirstAsync(string query, string field) =>
+            (await EventStreamTests.ReadAsync(gateway, $"{Path}?{query}", 1))[0].Data.GetProperty(field).GetString();
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task What_was_deleted_before_a_cursor_began_is_no_gap()
+    {
+        const string Path = "/topics/brief-old";
+        await using (MessageBus bus = cluster.Witnesses.CreateBus("other"))
+        {
+            await bus.PublishAsync("brief-old", TestMessages.Of("", "old"));
+        }
+
+        await WhenDeletedAsync(cluster.Witnesses, "other", "brief-old");
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Topics = [new("brief-old")] });
+        using (await gateway.Http.GetAsync($"{Path}?cursor=c", HttpCompletionOption.ResponseHeadersRead))
+        {
+            await gateway.PostAsync(Path, "new");
+        }
+
+        JsonElement first = (await EventStreamTests.ReadAsync(gateway, $"{Path}?cursor=c", 1))[0].Data;
+
+        Assert.Equal("new", first.GetProperty("payload").GetString());
+    }
+
+    /// <summary>Waits until no witness has a message of the topic.</summary>
+    private static async Task WhenDeletedAsync(BftTestCluster witnesses, string reader, string topic)
+    {
+        await using BftClient client = witnesses.Connect(reader);
+        using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(2));
+        for (int witness = 0; witness < 4;)
+        {
+            SubscriptionOptions options = new() { UntilEnd = true, FirstServing = new(witness) };
+            await using Subscription subscription = await client.SubscribeAsync(new Topic(topic), options, deadline.Token);
+            witness += await subscription.AnyAsync(deadline.Token) ? 0 : 1;
+            await Task.Delay(50, deadline.Token);
+        }
+    }
+}
