@@ -97,9 +97,16 @@ public static class ProgressExtensions
     }
 
     private static async Task<IReadOnlyList<StreamInfo>?> LagAsync(
-        MessageBus bus, Topic jobs, string? group, GroupLog log, CancellationToken cancellationToken) =>
-        GroupTopic.SubjectOf(jobs) is var subject && log.Knows(subject)
-            ? (await Backlog.CountAsync(bus, jobs, group, log.ProgressOf(subject), Backlog.DefaultReadBytesMax, cancellationToken)
-                .ConfigureAwait(false)).Streams
-            : null;
+        MessageBus bus, Topic jobs, string? group, GroupLog log, CancellationToken cancellationToken)
+    {
+        string subject = GroupTopic.SubjectOf(jobs);
+        if (!log.Knows(subject))
+        {
+            return null;
+        }
+
+        await Version1Migration.RunAsync(bus.Client, jobs, log, cancellationToken).ConfigureAwait(false);
+        return (await Backlog.CountAsync(bus, jobs, group, log.ProgressOf(subject), Backlog.DefaultReadBytesMax, cancellationToken)
+            .ConfigureAwait(false)).Streams;
+    }
 }

@@ -145,27 +145,4 @@ public sealed class GroupAdminTests : GroupTest
         Assert.Equal(["new"], await WorkAsync("jobs", 1, job => job.AckAsync(Limit), small));
         Assert.True((await StatusAsync(_ => true, admin, "notes")).IsProgressLost);
     }
-
-    [Fact]
-    public async Task A_reset_is_refused_until_the_last_member_of_the_old_version_has_left()
-    {
-        await PublishAsync("jobs", "one");
-        GroupRecord record = new(7, IsLeaving: false, Partitions.All, new OffsetTable(), new OffsetTable(), new Dictionary<MessagePosition, Attempt>());
-        Exception? refusal = await UntilAsync(
-            async () =>
-            {
-                await WriteAsync(record);
-                return await Record.ExceptionAsync(() => Admin.PlanResetAsync("jobs", StartFrom.Latest, Limit));
-            },
-            error => error is not null);
-        Assert.Contains("'alice' is of version 0.2.0", Assert.IsType<MessagingStateException>(refusal).Message, StringComparison.Ordinal);
-
-        await WriteAsync(record with { IsLeaving = true });
-        await StatusAsync(status => status is { Members: [], Open: 1 });
-
-        Assert.Equal(1, (await Admin.PlanResetAsync("jobs", StartFrom.Latest, Limit)).Skipped);
-
-        Task WriteAsync(GroupRecord old) =>
-            PublishAsync(Alice, "group/mill", new Message(old.Encode()) { Subject = GroupTopic.SubjectOf(new Topic("jobs")) });
-    }
 }

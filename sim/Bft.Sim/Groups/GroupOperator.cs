@@ -29,8 +29,7 @@ internal sealed class GroupOperator(GroupRun run)
             return;
         }
 
-        // A member of version 0.2.0 ignores a reset, so it must be stopped before one.
-        if (run.Plan.HasResets && !run.HasVersion1Member && run.Random.Next(200) == 0)
+        if (run.Plan.HasResets && run.Random.Next(200) == 0)
         {
             Reset(run.Topics[run.Random.Next(run.Topics.Count)]);
         }

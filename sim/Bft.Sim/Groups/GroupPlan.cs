@@ -23,7 +23,7 @@ internal sealed record GroupPlan
         (DelayMaxMs, SkewMaxMs) = (random.Next(1, 5) * TickMs, OneIn(4) ? random.Next(OneIn(3) ? 20_000 : 2000) : 0);
         (HasKillers, HasDelayedJobs, HasLargeJobs, HasManyStreams) = (OneIn(4), OneIn(3), OneIn(4), OneIn(20));
         (DeletesJobs, HasResets, HasRetries) = (OneIn(4), IsGroup && OneIn(8), IsGroup && OneIn(4));
-        (HasMalformedRecords, HasVersion1, HasSmallBounds) = (IsGroup && OneIn(6), OneIn(8), OneIn(4));
+        (HasMalformedRecords, _, HasSmallBounds) = (IsGroup && OneIn(6), OneIn(8), OneIn(4));
         bool awaitsHandlers = !OneIn(3);
         QueueSettings settings = new(1 << random.Next(7), random.Next(1, 6), awaitsHandlers && OneIn(4) ? null : 3000, awaitsHandlers)
         {
@@ -79,9 +79,6 @@ internal sealed record GroupPlan
     public bool HasRetries { get; }
 
     public bool HasMalformedRecords { get; }
-
-    /// <summary>Whether a member of version 0.2.0 works on the first topic when the run begins.</summary>
-    public bool HasVersion1 { get; }
 
     /// <summary>Whether members reach their limits of open and delayed jobs.</summary>
     public bool HasSmallBounds { get; }

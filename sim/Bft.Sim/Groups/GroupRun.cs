@@ -22,7 +22,6 @@ internal sealed class GroupRun
 
     private readonly GroupMember?[] _members;
     private readonly RecordStream[] _journals;
-    private Version1Member? _version1;
     private int _names;
 
     public GroupRun(ulong seed, HostMistake mistake = HostMistake.None)
@@ -59,13 +58,10 @@ internal sealed class GroupRun
 
     public bool HasFaults => NowMs < GroupPlan.FaultsEndMs;
 
-    public bool HasVersion1Member => _version1 is not null;
-
     public GroupRun Run()
     {
         try
         {
-            _version1 = Plan.HasVersion1 ? new Version1Member(this, _journals[0]) : null;
             for (; NowMs < EndMs && Checkers.Violation is null && !Checkers.HasSeenIdleGroup; NowMs += GroupPlan.TickMs)
             {
                 Step();
@@ -87,11 +83,7 @@ internal sealed class GroupRun
 
     private void Step()
     {
-        _version1?.Step();
-        _version1 = _version1?.HasEnded == false ? _version1 : null;
-
-        // The first member replaces the one of version 0.2.0, and the others run beside it.
-        for (int place = _version1 is null ? 0 : 1; place < _members.Length; place++)
+        for (int place = 0; place < _members.Length; place++)
         {
             Step(place);
         }

@@ -7,8 +7,6 @@ internal sealed class ProcessLife(JobTopic topic, long startedAtMs)
 
     public long StartedAtMs => startedAtMs;
 
-    public bool IsVersion1 { get; init; }
-
     /// <summary>The runs under which it has written. A member that is dropped begins a new one.</summary>
     public HashSet<ulong> Runs { get; } = [];
 

@@ -45,8 +45,8 @@ internal static class GroupShowCommand
             foreach (GroupMember member in topic.Members)
             {
                 members.Add(
-                    NameOf(member), member.Stream.ToString()[..8], topic.Topic.Name, StateOf(member) + (member.IsOldVersion ? " (0.2.0)" : ""),
-                    $"{Amounts.Age(member.LastHeard)} ago", Amounts.Number(member.Partitions), member.IsOldVersion ? "" : Amounts.Number(member.Jobs));
+                    NameOf(member), member.Stream.ToString()[..8], topic.Topic.Name, StateOf(member),
+                    $"{Amounts.Age(member.LastHeard)} ago", Amounts.Number(member.Partitions), Amounts.Number(member.Jobs));
             }
 
             WriteJson(session, group.Admin.Group, topic);
@@ -109,7 +109,7 @@ internal static class GroupShowCommand
             fields.WriteString("lastHeard", member.LastHeard.UtcDateTime);
             fields.WriteNumber("partitions", member.Partitions);
             fields.WriteNumber("jobs", member.Jobs);
-            fields.WriteBoolean("oldVersion", member.IsOldVersion);
+            fields.WriteBoolean("oldVersion", false); // The names of JSON fields are stable.
         });
     });
 }

@@ -103,7 +103,7 @@ internal sealed class Backlog
     {
         JobId id = JobId.Of(message.MessagePosition);
         _ = Envelope.Read(message.Message, out Envelope envelope);
-        if (envelope is { Transfer: not null, Part: not null } || _progress.IsFinished(id, JobDecoder.PartitionOf(message)))
+        if (envelope is { Transfer: not null, Part: not null } || _progress.IsFinished(id))
         {
             return;
         }

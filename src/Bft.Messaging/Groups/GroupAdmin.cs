@@ -59,14 +59,12 @@ public sealed partial class GroupAdmin
     }
 
     /// <summary>Finds out what it would do to continue at the oldest job that is kept, or after the newest. It changes nothing.</summary>
-    /// <exception cref="MessagingStateException">A member of version 0.2.0 is alive, which would not follow the reset.</exception>
     public Task<GroupReset> PlanResetAsync(string topic, StartFrom to, CancellationToken cancellationToken = default) => Enum.IsDefined(to)
         ? GroupReset.PlanAsync(_bus, Group, new Topic(topic), new SubscriptionOptions { From = to }, _options.ReadBytesMax, cancellationToken)
         : throw new ArgumentOutOfRangeException(nameof(to));
 
     /// <summary>Finds out what it would do to continue with the jobs that were stored since a time. It changes nothing.</summary>
     /// <remarks>The start is found as for <see cref="SubscriptionOptions.Since"/>, so it may be about a second early.</remarks>
-    /// <inheritdoc cref="PlanResetAsync(string, StartFrom, CancellationToken)" path="/exception"/>
     public Task<GroupReset> PlanResetToTimeAsync(string topic, DateTimeOffset time, CancellationToken cancellationToken = default) =>
         GroupReset.PlanAsync(_bus, Group, new Topic(topic), new SubscriptionOptions { Since = time }, _options.ReadBytesMax, cancellationToken);
 
@@ -94,6 +92,7 @@ public sealed partial class GroupAdmin
             return status with { IsProgressLost = true };
         }
 
+        await Version1Migration.RunAsync(Client, jobs, history.Log, cancellationToken).ConfigureAwait(false);
         Backlog backlog = await Backlog.CountAsync(_bus, jobs, history.Group, progress, _options.ReadBytesMax, cancellationToken)
             .ConfigureAwait(false);
 

@@ -35,10 +35,9 @@ public sealed class GroupReset
     /// <summary>Replaces the group's progress in the topic. Running members follow by themselves.</summary>
     /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
     /// <exception cref="PolicyException">This client may not publish to the group's topic.</exception>
-    /// <exception cref="MessagingStateException">A member of version 0.2.0 is alive, which would not follow.</exception>
     public async Task ApplyAsync(CancellationToken cancellationToken = default)
     {
-        GroupHistory history = await ReadAsync(_bus, _group, Topic, cancellationToken).ConfigureAwait(false);
+        GroupHistory history = await GroupHistory.ReadAsync(_bus, _group, cancellationToken).ConfigureAwait(false);
         Cursor head = await _bus.Client.GetHeadAsync(Topic, cancellationToken).ConfigureAwait(false);
         HashSet<StreamKey> streams = [.. head.Positions.Keys.Select(StreamKey.Of)];
         string subject = GroupTopic.SubjectOf(Topic);
@@ -61,7 +60,8 @@ public sealed class GroupReset
     internal static async Task<GroupReset> PlanAsync(
         MessageBus bus, string group, Topic topic, SubscriptionOptions to, long readBytesMax, CancellationToken cancellationToken)
     {
-        GroupHistory history = await ReadAsync(bus, group, topic, cancellationToken).ConfigureAwait(false);
+        GroupHistory history = await GroupHistory.ReadAsync(bus, group, cancellationToken).ConfigureAwait(false);
+        await Version1Migration.RunAsync(bus.Client, topic, history.Log, cancellationToken).ConfigureAwait(false);
         string subject = GroupTopic.SubjectOf(topic);
 
         // For the earliest start, what retention has deleted counts as finished, or the members would report it as a loss.
@@ -117,17 +117,5 @@ public sealed class GroupReset
         }
 
         yield return range;
-    }
-
-    private static async Task<GroupHistory> ReadAsync(MessageBus bus, string group, Topic topic, CancellationToken cancellationToken)
-    {
-        GroupHistory history = await GroupHistory.ReadAsync(bus, group, cancellationToken).ConfigureAwait(false);
-        await history.Members.AskTimesAsync(bus.Client, GroupHistory.TopicOf(history.Group), cancellationToken)
-            .ConfigureAwait(false);
-        GroupMember? old = history.Members.Of(bus.Client, GroupTopic.SubjectOf(topic), new TopicProgress())
-            .FirstOrDefault(member => member is { IsOldVersion: true, State: GroupMemberState.Working });
-        return old is null ? history : throw new MessagingStateException(
-            $"The member '{PlainText.Escape(old.Name ?? old.Key.ToString())}' is of version 0.2.0, and would not follow a reset. "
-            + "Stop or upgrade it first. If it has just crashed, try again in 10 s.");
     }
 }

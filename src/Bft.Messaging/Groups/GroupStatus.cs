@@ -43,9 +43,6 @@ public sealed record GroupMember
 
     /// <summary>The jobs that it runs, or has claimed to run next.</summary>
     public int Jobs { get; internal init; }
-
-    /// <summary>Whether it is of version 0.2.0. Such a member does not record its jobs, and writes even when it is idle.</summary>
-    public bool IsOldVersion { get; internal init; }
 }
 
 /// <summary>How far a group is in one topic.</summary>

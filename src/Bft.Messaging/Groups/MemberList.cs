@@ -17,10 +17,7 @@ internal sealed class MemberList
 
     public void OnRecord(PublicKey sender, MessagePosition position, string subject, LogEntry entry)
     {
-        MemberState? state = entry.Version1 is { } old
-            ? new MemberState { Run = old.Run, Held = old.Held, IsLeaving = old.IsLeaving }
-            : entry.Record?.Member;
-        if (state is null)
+        if (entry.Record?.Member is not { } state)
         {
             return;
         }
@@ -34,7 +31,7 @@ internal sealed class MemberList
         AddGone(state.IsLeaving ? state.Dropped.Append(state.Run) : state.Dropped);
         if (state is { Run: not 0, IsLeaving: false })
         {
-            _last[position.Stream] = new LastRecord(sender, position.Sequence, subject, state, entry.Version1 is not null);
+            _last[position.Stream] = new LastRecord(sender, position.Sequence, subject, state);
         }
     }
 
@@ -66,7 +63,7 @@ internal sealed class MemberList
             // The witnesses have no time for a record that is newer than their count.
             DateTimeOffset now = DateTimeOffset.UtcNow, heard = _stored.GetValueOrDefault(stream) ?? now;
             int jobs = claims.GetValueOrDefault(last.State.Run);
-            GroupMemberState state = jobs == 0 && !last.IsVersion1 ? GroupMemberState.Idle
+            GroupMemberState state = jobs == 0 ? GroupMemberState.Idle
                 : (now - heard).TotalMilliseconds > Membership.SilenceMs ? GroupMemberState.Silent
                 : GroupMemberState.Working;
             members.Add(new GroupMember
@@ -78,7 +75,6 @@ internal sealed class MemberList
                 LastHeard = heard,
                 Partitions = BitOperations.PopCount(last.State.Held),
                 Jobs = jobs,
-                IsOldVersion = last.IsVersion1,
             });
         }
 
@@ -87,5 +83,5 @@ internal sealed class MemberList
 
     private void AddGone(IEnumerable<ulong> runs) => _gone.UnionWith(runs.Take(GoneMax - _gone.Count));
 
-    private sealed record LastRecord(PublicKey Sender, Sequence Sequence, string Subject, MemberState State, bool IsVersion1);
+    private sealed record LastRecord(PublicKey Sender, Sequence Sequence, string Subject, MemberState State);
 }

@@ -46,7 +46,7 @@ public sealed class BoundedChannel : IAsyncDisposable
         PublishTicket ticket = await _publisher.SendAsync(message, cancellationToken).ConfigureAwait(false);
         lock (_gate)
         {
-            _open.Add(new Written(ticket, message.Key.ToArray(), IsFirst: !_hasWritten));
+            _open.Add(new Written(ticket, IsFirst: !_hasWritten));
             _hasWritten = true;
         }
 
@@ -91,9 +91,9 @@ public sealed class BoundedChannel : IAsyncDisposable
     }
 
     private bool IsDone(Written written) => written.Position is { } position
-        && _progress.Log.ProgressOf(_subject).IsFinished(JobId.Of(position), Partitions.Of(written.Key, position));
+        && _progress.Log.ProgressOf(_subject).IsFinished(JobId.Of(position));
 
-    private sealed record Written(PublishTicket Ticket, byte[] Key, bool IsFirst)
+    private sealed record Written(PublishTicket Ticket, bool IsFirst)
     {
         public ulong? Counter =>
             Ticket.Certified.IsCompletedSuccessfully ? Ticket.Certified.Result.Header.Incarnation.Counter : null;

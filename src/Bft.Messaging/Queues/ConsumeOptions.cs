@@ -8,6 +8,7 @@ namespace Bft.Messaging;
 public sealed record ConsumeOptions
 {
     private const double DefaultBackoff = 8;
+    private const int AckPendingMax = 16_384;
 
     private readonly TimeSpan? _retryDelay;
 
@@ -97,7 +98,7 @@ public sealed record ConsumeOptions
     /// <summary>Returns a sentence that says which option is invalid, or null if all are valid.</summary>
     public string? WhyIllegal() =>
         Group is "" || string.IsNullOrEmpty(Name) ? "Group and Name must not be empty."
-        : MaxAckPending is < 1 or > GroupRecord.AttemptsMax ? "MaxAckPending must be from 1 to 16,384."
+        : MaxAckPending is < 1 or > AckPendingMax ? "MaxAckPending must be from 1 to 16,384."
         : StopAfter < 1 ? "StopAfter must be at least 1."
         : MaxDeliver < 1 ? "MaxDeliver must be at least 1."
         : AckWait != Timeout.InfiniteTimeSpan && (AckWait < TimeSpan.FromMilliseconds(100) || AckWait > TimeSpan.FromDays(1))

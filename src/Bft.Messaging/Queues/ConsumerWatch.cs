@@ -8,11 +8,7 @@ internal sealed class ConsumerWatch(MessageBus bus, Topic jobs, string? group, S
 {
     private const long RepeatMs = 60_000;
 
-    /// <summary>Every start stands by for a moment while the group's topic has records of version 0.2.0.</summary>
-    private const long StandByNoticeMs = 5000;
-
     private long _fullAtMs = -RepeatMs;
-    private long _standByAtMs = StandByNoticeMs - RepeatMs;
     private long _oversizedAtMs = -RepeatMs;
 
     private string Names => $"the group '{PlainText.Escape(group ?? "")}' in the topic '{PlainText.Escape(jobs.Name)}'";
@@ -20,8 +16,8 @@ internal sealed class ConsumerWatch(MessageBus bus, Topic jobs, string? group, S
     /// <exception cref="MessagingStateException">Retention has deleted the group's progress.</exception>
     public void Check()
     {
-        (bool isLost, string? paused, bool isStandingBy, long? oversized) =
-            shared.Use(member => (member.HasLostProgress, member.Intake.PausedSender, member.IsStandingBy, member.OversizedBytes));
+        (bool isLost, string? paused, long? oversized) =
+            shared.Use(member => (member.HasLostProgress, member.Intake.PausedSender, member.OversizedBytes));
         if (isLost)
         {
             throw new MessagingStateException(
@@ -34,11 +30,6 @@ internal sealed class ConsumerWatch(MessageBus bus, Topic jobs, string? group, S
             bus.Report(BusNoticeKind.Paused, jobs, null,
                 $"The consumer holds the most open or delayed jobs that it can for {paused}. "
                 + "It reads more of that sender's jobs when some are finished.");
-        }
-
-        if (isStandingBy && IsTime(ref _standByAtMs))
-        {
-            bus.Report(BusNoticeKind.Paused, jobs, null, $"A member of version 0.2.0 works for {Names}. This one takes over when the last of those has stopped.");
         }
 
         if (oversized is { } bytes && IsTime(ref _oversizedAtMs))

@@ -24,6 +24,7 @@ internal sealed class RecordExchange(MessageBus bus, TopicStreams jobs, IProgres
     {
         bool hasJobs = await LearnStreamsAsync(cancellationToken).ConfigureAwait(false);
         await _history.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await Version1Migration.RunAsync(bus.Client, jobs.Topic, shared, cancellationToken).ConfigureAwait(false);
         shared.Change(member => member.OnHistoryRead(hasJobs));
         for (long done = 0, asked = 0; ; done = asked)
         {

@@ -50,8 +50,11 @@ internal sealed class GroupRecordTarget() : Target<GroupRecord?>("group-record")
         }
 
         // A member passes on what it has inherited, so one bad record must not make its own unreadable.
-        TopicProgress? passedOn = ProgressRecordTarget.PassOn(input)?.ProgressOf(ProgressRecordTarget.Subject);
+        GroupLog? passedOn = ProgressRecordTarget.PassOn(input);
         OracleException.Require(passedOn is not null, "The record of a member that has inherited this one is unreadable.");
+
+        TopicProgress progress = passedOn!.ProgressOf(ProgressRecordTarget.Subject);
+        GroupRecord? rest = passedOn.UnmigratedIn(ProgressRecordTarget.Subject);
 
         // A stream's id is a hash, so only made-up ids begin alike. Version 2 cannot tell those apart.
         StreamId[] streams = [.. decoded.Done.Streams.Union(decoded.Started.Streams).Union(decoded.Attempts.Keys.Select(job => job.Stream))];
@@ -65,8 +68,10 @@ internal sealed class GroupRecordTarget() : Target<GroupRecord?>("group-record")
         {
             Offset end = decoded.Done[stream, partition];
             Offset last = end.Index > 0 ? end with { Index = end.Index - 1 } : new Offset(Math.Max(end.Sequence, 1) - 1, 0);
-            return !passedOn!.IsFinished(new JobId(StreamKey.Of(stream), end), partition)
-                && (end == default || passedOn.IsFinished(new JobId(StreamKey.Of(stream), last), partition));
+            return !IsDone(stream, end, partition) && (end == default || IsDone(stream, last, partition));
         }
+
+        bool IsDone(StreamId stream, Offset job, int partition) =>
+            progress.IsFinished(new JobId(StreamKey.Of(stream), job)) || (rest is not null && job < rest.Done[stream, partition]);
     }
 }

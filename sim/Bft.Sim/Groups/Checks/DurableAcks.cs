@@ -8,7 +8,7 @@ internal sealed class DurableAcks(GroupRun run) : GroupChecker(run, "no-duplicat
         // A member that was cut off may miss a late acknowledgement, but then it knows that the job has run before.
         // That needs the others to know of it, which a newcomer does only from its records.
         bool mayBeUnknown = NowMs - Run.Records.LeaseDeletedAtMs <= GroupPlan.SilenceMs;
-        if (call is { Number: 1, Story.Calls.Count: > 0, Process.IsVersion1: false } && call.Story.Generation == call.Process.Topic.Generation
+        if (call is { Number: 1, Story.Calls.Count: > 0 } && call.Story.Generation == call.Process.Topic.Generation
             && !mayBeUnknown && NowMs - call.Story.SavedAtMs > Plan.HeardWithinMs)
         {
             Fail($"Job {call.Story.Job} came again without a mark, long after its acknowledgement was saved.");

@@ -100,15 +100,6 @@ internal sealed class GroupCheckers
         }
     }
 
-    public void OnVersion1Record(ProcessLife writer, GroupRecord record, int bytes)
-    {
-        _progress.OnWritten(bytes, isSnapshot: true);
-        foreach (GroupJob job in writer.Topic.Jobs.Where(job => record.Done.Covers(job.Position, job.Facts.Partition)))
-        {
-            OnSaved(job.StoryIn(0), writer, isSnapshot: true);
-        }
-    }
-
     public void OnOtherWrite(int bytes) => _progress.OnWritten(bytes, isSnapshot: false);
 
     public void OnLostProgress(ProcessLife process)

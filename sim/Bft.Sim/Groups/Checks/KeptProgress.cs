@@ -29,15 +29,14 @@ internal sealed class KeptProgress(GroupRun run) : GroupChecker(run, "durability
 
     public override void OnTick()
     {
-        bool isUp = Run.Checkers.Processes.Exists(process => process is { EndedAtMs: null, IsVersion1: false } && NowMs - process.StartedAtMs > 2000);
+        bool isUp = Run.Checkers.Processes.Exists(process => process.EndedAtMs is null && NowMs - process.StartedAtMs > 2000);
         _upAtMs = isUp ? NowMs : _upAtMs;
         _downMs = Math.Max(_downMs, NowMs - _upAtMs);
     }
 
     public void OnLost(ProcessLife process)
     {
-        // A member of version 0.2.0 does not keep the progress in the group's other topics.
-        if (!Plan.HasStalls && Fits && !(Plan.HasVersion1 && process.Topic != Run.Topics[0]))
+        if (!Plan.HasStalls && Fits)
         {
             Fail($"A member stopped for lost progress, although the group was connected and its retention fitted.");
         }

@@ -5,7 +5,7 @@ namespace Bft.Sim.Groups;
 /// <summary>Promise 2: in a connected group, no job waits while a worker is idle, unless a job with its key is before it.</summary>
 /// <remarks>
 /// Handing a job over takes some trips of a record, and finding a crashed member takes a roll call. Nothing is expected
-/// while a member of version 0.2.0 may live, while a job must run alone, or if the limits of open jobs are tiny.
+/// while a job must run alone, or if the limits of open jobs are tiny.
 /// </remarks>
 internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity", "no-idle-worker")
 {
@@ -24,7 +24,7 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         JobStory[] unsaved = [.. topic.Stories.Where(story => story is { SavedAtMs: null, Job.Kind: not JobKind.NoJob }
             && !(story.Job.RetriedIn < topic.Generation) && story.Job.PublishedAtMs <= NowMs)];
         ProcessLife[] processes = [.. Run.Checkers.Processes.Where(process => process.Topic == topic)];
-        bool isExcused = Array.Exists(unsaved, MustRunAlone) || Array.Exists(processes, process => process is { IsVersion1: true, EndedAtMs: null });
+        bool isExcused = Array.Exists(unsaved, MustRunAlone);
         long sinceMs = Math.Max(topic.Generation - GroupPlan.EpochMs, processes.Select(process => process.EndedAtMs ?? process.StartedAtMs).DefaultIfEmpty().Max());
         sinceMs = Math.Max(sinceMs, processes.Min(process => process.IdleSinceMs) ?? NowMs);
 
@@ -53,8 +53,7 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         process.HasCrashed || (process.EndedAtMs is not null && Run.Records.Streams.Exists(stream => stream.Floor > 0));
 
     private bool MustRunAlone(JobStory story) =>
-        story.Calls.Exists(call => call.Process.IsVersion1 && Plan.Settings.MaxDeliver == 1)
-        || (story.Mark.Suspicion.HasFlag(Suspicion.Crashed) && story.Mark.Count >= Math.Min(2, Plan.Settings.MaxDeliver));
+        story.Mark.Suspicion.HasFlag(Suspicion.Crashed) && story.Mark.Count >= Math.Min(2, Plan.Settings.MaxDeliver);
 
     private bool IsDue(JobStory story) => GroupPlan.EpochMs + NowMs - Plan.SkewMaxMs >= story.Job.Facts.DueMs
         && story.Calls.TrueForAll(call => call.Outcome != Outcome.Running

@@ -91,7 +91,7 @@ internal sealed class JobAssigner(QueueSettings settings, OpenJobs jobs, Progres
     }
 
     private bool IsSuspect(OpenJob job) =>
-        changes.MarkOf(job) is var mark && mark.Suspicion.HasFlag(Suspicion.Crashed) && mark.Count >= Math.Min(2, settings.MaxDeliver);
+        job.Mark.Suspicion.HasFlag(Suspicion.Crashed) && job.Mark.Count >= Math.Min(2, settings.MaxDeliver);
 
     private bool MustRunAlone(OpenJob job, ulong holder) => (settings.IsolatesSuspects || holder != jobs.Run) && IsSuspect(job);
 
@@ -140,13 +140,7 @@ internal sealed class JobAssigner(QueueSettings settings, OpenJobs jobs, Progres
 
     private void Assign(OpenJob job, ulong holder)
     {
-        if (changes.IsDoneByVersion1(job))
-        {
-            changes.Finish(job.Id.Range(job.Facts.EndsBatch));
-            return;
-        }
-
         job.RecordNumber = changes.NextRecord;
-        changes.Mark(job.Id, changes.MarkOf(job).HeldBy(holder, isAlone: holder != 0 && MustRunAlone(job, holder)));
+        changes.Mark(job.Id, job.Mark.HeldBy(holder, isAlone: holder != 0 && MustRunAlone(job, holder)));
     }
 }

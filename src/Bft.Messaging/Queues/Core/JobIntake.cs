@@ -79,7 +79,7 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
             return true;
         }
 
-        if (progress.IsFinished(new JobId(message.Stream, message.From), partition))
+        if (progress.IsFinished(new JobId(message.Stream, message.From)))
         {
             OnNoJob(message, partition);
             return true;

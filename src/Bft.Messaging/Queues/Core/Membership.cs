@@ -63,11 +63,6 @@ internal sealed class Membership(ulong run, MemberClock clock)
     /// <summary>The partitions whose jobs this member may assign.</summary>
     public ulong Owned => _confirmed & ~HeldByOthers;
 
-    public Version1Members Version1 { get; } = new(clock);
-
-    /// <summary>Whether a member of version 0.2.0 may be alive. It cannot see newer members, so they leave all jobs to it.</summary>
-    public bool IsStandingBy => Version1.MayBeAlive;
-
     /// <summary>Whether this member has read its stream up to a record of its own.</summary>
     public bool HasHeardItself { get; private set; }
 
@@ -132,7 +127,6 @@ internal sealed class Membership(ulong run, MemberClock clock)
     /// <param name="isLive">False for history, which is no sign of life.</param>
     public void OnRecord(StreamKey from, MemberState state, bool isLive)
     {
-        Version1.OnReplaced(from);
         foreach (ulong dropped in state.Dropped)
         {
             Remove(dropped, isClean: false);
@@ -214,15 +208,14 @@ internal sealed class Membership(ulong run, MemberClock clock)
     /// <param name="mayOwn">Whether this member is able to assign jobs.</param>
     public void Review(ulong readyPartitions, bool mayOwn)
     {
-        Version1.DropSilent();
-        bool isUnheld = (readyPartitions & ~_held & ~HeldByOthers) != 0 && !IsStandingBy;
+        bool isUnheld = (readyPartitions & ~_held & ~HeldByOthers) != 0;
         foreach (Peer peer in _peers.Values.ToArray())
         {
             Watch(peer, isNeeded: peer.Claims > 0 || isUnheld || (readyPartitions & (peer.State?.Held ?? 0)) != 0);
         }
 
         _assigned ??= Partitions.AssignedTo(Run, _peers.Values.Where(peer => peer.State is not null).Select(peer => peer.Run));
-        ulong assigned = mayOwn && !IsStandingBy ? _assigned.Value : 0;
+        ulong assigned = mayOwn ? _assigned.Value : 0;
         Hold((_held & assigned) | (assigned & ~HeldByOthers));
         if (_mayBeDeleted)
         {
@@ -289,8 +282,6 @@ internal sealed class Membership(ulong run, MemberClock clock)
         {
             peer.AskedAtMs ??= clock.NowMs;
         }
-
-        Version1.OnRollCall();
     }
 
     private void OnPeerRecord(StreamKey from, MemberState state, bool isLive)
@@ -319,8 +310,6 @@ internal sealed class Membership(ulong run, MemberClock clock)
                 peer.Excuses += peer.LastChance is null ? 0 : 1;
                 (peer.HeardAtMs, peer.LastChance) = (clock.NowMs, null);
             }
-
-            Version1.Excuse();
         }
     }
 

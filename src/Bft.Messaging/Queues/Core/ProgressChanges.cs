@@ -13,12 +13,6 @@ internal sealed class ProgressChanges(TopicProgress progress)
 
     public long Generation => progress.Generation;
 
-    /// <summary>Returns the job's mark, with the deliveries that version 0.2.0 has recorded.</summary>
-    public Mark MarkOf(OpenJob job) =>
-        progress.Version1?.MarkOf(job.Id, job.Facts.Partition) is { } old && old.Count > job.Mark.Count ? old : job.Mark;
-
-    public bool IsDoneByVersion1(OpenJob job) => progress.Version1?.IsDone(job.Id, job.Facts.Partition) == true;
-
     public void Finish(JobRange range, bool isNews = true)
     {
         _unrecorded.Finish(range);

@@ -93,11 +93,8 @@ internal sealed class QueueMember : IProgressListener
     public bool HasUnsavedWork => _changes.HasNews || _lastWithChanges > _stored || Dispatcher.Claims > 0;
 
     /// <summary>Whether the next tick can wait for a second, unless something else happens first.</summary>
-    public bool IsIdle => _isWhole && _jobs.IsEmpty && !_needsReview && !HasUnsavedWork && !IsStandingBy && !_claims.IsWorkElsewhere
+    public bool IsIdle => _isWhole && _jobs.IsEmpty && !_needsReview && !HasUnsavedWork && !_claims.IsWorkElsewhere
         && _stored == _members.Written && Intake.PausedSender is null;
-
-    /// <inheritdoc cref="Membership.IsStandingBy"/>
-    public bool IsStandingBy => _members.IsStandingBy;
 
     /// <summary>The size of the progress, if it is too large for the retention of the group's topic.</summary>
     public long? OversizedBytes => _snapshots.IsAtRisk ? _snapshots.SnapshotBytes : null;
@@ -105,7 +102,7 @@ internal sealed class QueueMember : IProgressListener
     /// <summary>A snapshot covers its own stream, where the journal's last process may have left a record that is still unread.</summary>
     private bool MaySnapshot => _log.IsWhole(_subject) && (_members.HasHeardItself || !_isGroup);
 
-    private int Capacity => _isWhole && !IsStandingBy ? Dispatcher.Capacity : 0;
+    private int Capacity => _isWhole ? Dispatcher.Capacity : 0;
 
     /// <summary>Sets the time. Call it before anything else, and whenever a delay is about to be computed.</summary>
     public void SetTime(long nowMs, long wallMs) => (_clock.NowMs, _clock.WallMs) = (nowMs, wallMs);
@@ -185,6 +182,13 @@ internal sealed class QueueMember : IProgressListener
 
     /// <summary>Another topic of the group was removed with all its jobs.</summary>
     public void OnTopicRemoved(string subject) => _owesSnapshot |= _log.Remove(subject);
+
+    /// <summary>Takes stored progress that the host has converted from an older format. Call it before <see cref="OnHistoryRead"/>.</summary>
+    public void OnMigrated(ProgressSection converted)
+    {
+        _log.OnMigrated(converted);
+        _owesSnapshot = true;
+    }
 
     /// <summary>All that the group's topic held when this member started was passed on.</summary>
     /// <param name="hasJobs">False if the topic of the jobs has never had one, so that no progress in it can be lost.</param>
@@ -293,7 +297,7 @@ internal sealed class QueueMember : IProgressListener
     {
         foreach (ProgressSection section in record.Sections.Where(section => section.Subject == _subject))
         {
-            Recorded.Merge(section with { Marks = [], Version1 = null });
+            Recorded.Merge(section with { Marks = [] });
         }
     }
 
@@ -301,11 +305,6 @@ internal sealed class QueueMember : IProgressListener
 
     private void OnMemberRecord(StreamKey from, LogEntry entry, bool isLive)
     {
-        if (entry.Version1 is { } old)
-        {
-            _members.Version1.OnRecord(from, old, isLive);
-        }
-
         if (entry.Record is { } record)
         {
             _members.OnRecord(from, record.Member, isLive);
@@ -326,7 +325,7 @@ internal sealed class QueueMember : IProgressListener
 
         _needsReview = false;
         ReviewWholeness();
-        if (_isWhole && Intake.Reading == 0 && !IsStandingBy)
+        if (_isWhole && Intake.Reading == 0)
         {
             Intake.Begin();
         }
@@ -357,7 +356,7 @@ internal sealed class QueueMember : IProgressListener
     /// Every member reads every answer to a roll call, so a newcomer to a large group calls one only when it needs help.
     /// </summary>
     private bool NeedsToKnowAllMembers() =>
-        MemberCount <= _settings.SmallGroupMax || !_isWhole || IsStandingBy || (_members.HasLease && _assigner.HasJobsToLend);
+        MemberCount <= _settings.SmallGroupMax || !_isWhole || (_members.HasLease && _assigner.HasJobsToLend);
 
     /// <summary>The number of idle handlers is news only while another member has work, so that an idle group writes nothing.</summary>
     private bool HasMemberNews()

@@ -56,7 +56,18 @@ internal sealed class GroupLog
     {
         TopicProgress progress = ProgressOf(subject);
         progress.Reset(hasJobs ? Math.Max(progress.Generation + 1, nowMs) : progress.Generation);
+        EntryOf(subject).Version1 = null;
         Vouch(subject);
+    }
+
+    /// <summary>Returns the progress in a topic that <see cref="Version1Migration"/> must convert, or null.</summary>
+    public GroupRecord? UnmigratedIn(string subject) => _topics.GetValueOrDefault(subject)?.Version1?.Remainder();
+
+    public void OnMigrated(ProgressSection converted)
+    {
+        Entry topic = EntryOf(converted.Subject);
+        topic.Progress.Merge(converted);
+        topic.Version1 = null;
     }
 
     /// <summary>Retention has deleted the batches of a stream below <paramref name="floor"/> before they were read.</summary>
@@ -113,10 +124,9 @@ internal sealed class GroupLog
         // This snapshot replaces those that it has read, which may have been further in a stream.
         Raise(covers, _covered);
         bool hasAllTopics = HasAllTopics;
-        return new ProgressRecord(
-            member,
-            [.. _topics.Where(topic => hasAllTopics || IsWhole(topic.Key)).Select(topic => topic.Value.Progress.ToSection(topic.Key))],
-            new SnapshotScope(covers, hasAllTopics));
+        IEnumerable<ProgressSection> sections = _topics.Keys.Where(subject => hasAllTopics || IsWhole(subject))
+            .Select(subject => ProgressOf(subject).ToSection(subject) with { Version1 = UnmigratedIn(subject) });
+        return new ProgressRecord(member, [.. sections], new SnapshotScope(covers, hasAllTopics));
     }
 
     private static void Raise(Dictionary<StreamKey, ulong> numbers, IEnumerable<KeyValuePair<StreamKey, ulong>> to)
@@ -159,7 +169,7 @@ internal sealed class GroupLog
     private LogEntry Apply(GroupMessage message, GroupRecord record)
     {
         Entry topic = EntryOf(message.Subject);
-        topic.Progress.MergeVersion1(message.Stream, record);
+        topic.MergeVersion1(message.Stream, record);
         topic.HasVersion1 = true;
         if (HasHistory)
         {
@@ -174,6 +184,10 @@ internal sealed class GroupLog
         foreach (ProgressSection section in record.Sections)
         {
             ProgressOf(section.Subject).Merge(section);
+            if (section.Version1 is { } old)
+            {
+                EntryOf(section.Subject).MergeVersion1(from: null, old);
+            }
         }
 
         if (record.Snapshot is { } scope)
@@ -197,5 +211,9 @@ internal sealed class GroupLog
         public Dictionary<StreamKey, ulong> Covered { get; } = []; // bound: the streams of the group's topic
 
         public bool HasVersion1 { get; set; }
+
+        public Version1Progress? Version1 { get; set; }
+
+        public void MergeVersion1(StreamKey? from, GroupRecord record) => (Version1 ??= new Version1Progress(Progress)).Merge(from, record);
     }
 }

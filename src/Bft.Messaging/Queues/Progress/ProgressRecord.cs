@@ -5,7 +5,7 @@ namespace Bft.Messaging;
 /// <param name="Generation">See <see cref="TopicProgress.Generation"/>.</param>
 /// <param name="Finished">Finished ranges, in order within each stream.</param>
 /// <param name="Marks">Marks, in order within each stream.</param>
-/// <param name="Version1">What is left of the progress of version 0.2.0.</param>
+/// <param name="Version1">What <see cref="Version1Migration"/> has not converted yet.</param>
 internal sealed record ProgressSection(
     string Subject, long Generation, IEnumerable<JobRange> Finished, IEnumerable<(JobId Id, Mark Value)> Marks, GroupRecord? Version1 = null);
 

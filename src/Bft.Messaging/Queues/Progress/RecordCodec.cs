@@ -118,7 +118,7 @@ internal static class RecordCodec
 
     private static ProgressRecord Read(BinaryReader reader, byte[] bytes)
     {
-        int flags = OffsetTable.Bounded(reader.ReadByte(), (2 * AllTopics) - 1);
+        int flags = RecordFields.Bounded(reader.ReadByte(), (2 * AllTopics) - 1);
         MemberState member = new()
         {
             IsLeaving = (flags & Leaving) != 0,

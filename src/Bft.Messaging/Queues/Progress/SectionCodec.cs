@@ -159,7 +159,7 @@ internal static class SectionCodec
 
         if (mark.Origin is { Job: var job })
         {
-            OffsetTable.Write(writer, job.Stream);
+            RecordFields.Write(writer, job.Stream);
             writer.Write(job.Sequence.Value);
             writer.Write(job.Index);
         }
@@ -170,9 +170,9 @@ internal static class SectionCodec
         Mark mark = default;
         for (JobId? last = null; (last = ReadId(reader, last)) is { } id;)
         {
-            int flags = OffsetTable.Bounded(reader.ReadByte(), (2 * HasOrigin) - 1);
+            int flags = RecordFields.Bounded(reader.ReadByte(), (2 * HasOrigin) - 1);
             mark = new Mark(
-                Partition: (byte)OffsetTable.Bounded(reader.ReadByte(), Partitions.Count - 1),
+                Partition: (byte)RecordFields.Bounded(reader.ReadByte(), Partitions.Count - 1),
                 Count: (int)reader.ReadNumber(Mark.NumberMax),
                 Version: (int)reader.ReadNumber(Mark.NumberMax),
                 Holder: (flags & NewHolder) == 0 ? mark.Holder : reader.ReadUInt64(),
@@ -185,7 +185,7 @@ internal static class SectionCodec
 
     private static Origin ReadOrigin(BinaryReader reader)
     {
-        (StreamId stream, Offset at) = (OffsetTable.ReadStream(reader), OffsetTable.ReadOffset(reader));
+        (StreamId stream, Offset at) = (RecordFields.ReadStream(reader), RecordFields.ReadOffset(reader));
         return new Origin(new MessagePosition(stream, new Sequence(at.Sequence), at.Index));
     }
 }

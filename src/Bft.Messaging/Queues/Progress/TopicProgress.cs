@@ -25,9 +25,6 @@ internal sealed class TopicProgress
     /// <summary>Grows with each reset. Progress of a lower generation is ignored.</summary>
     public long Generation { get; private set; }
 
-    /// <summary>What members of version 0.2.0 have recorded, or null.</summary>
-    public Version1Progress? Version1 { get; private set; }
-
     public IProgressListener? Listener { get; set; }
 
     public bool IsEmpty => _finished.Count == 0 && _marks.Count == 0;
@@ -78,9 +75,6 @@ internal sealed class TopicProgress
     public Offset SkipFinished(JobId id) => _finished.TryGetValue(id.Stream, out RangeSet? ranges) ? ranges.Skip(id.At) : id.At;
 
     public bool IsFinished(JobId id) => SkipFinished(id) != id.At || IsPurged(id.Stream);
-
-    /// <summary>Also knows the jobs that version 0.2.0 finished, which it recorded for each partition.</summary>
-    public bool IsFinished(JobId id, int partition) => IsFinished(id) || Version1?.IsDone(id, partition) == true;
 
     public Mark? MarkOf(JobId id) => _marks.TryGet(id, out Mark mark) ? mark : null;
 
@@ -144,21 +138,6 @@ internal sealed class TopicProgress
         {
             SetMark(id, mark);
         }
-
-        if (section.Version1 is { } old)
-        {
-            MergeVersion1(from: null, old);
-        }
-    }
-
-    /// <param name="from">The stream of the member that wrote the record, or null if nothing will replace the record.</param>
-    /// <param name="record">The record. After a reset it counts for nothing.</param>
-    public void MergeVersion1(StreamKey? from, GroupRecord record)
-    {
-        if (Generation == 0)
-        {
-            (Version1 ??= new Version1Progress(this)).Merge(from, record);
-        }
     }
 
     /// <summary>Forgets all progress.</summary>
@@ -166,10 +145,11 @@ internal sealed class TopicProgress
     {
         _finished.Clear();
         _claimed.Clear();
-        (Generation, Version1, _marks) = (generation, null, new JobMap<Mark>());
+        Generation = generation;
+        _marks = new JobMap<Mark>();
         Listener?.OnReset();
     }
 
     /// <summary>The section refers to this object, so encode it before the next change.</summary>
-    public ProgressSection ToSection(string subject) => new(subject, Generation, Finished, Marks, Version1?.Remainder());
+    public ProgressSection ToSection(string subject) => new(subject, Generation, Finished, Marks);
 }

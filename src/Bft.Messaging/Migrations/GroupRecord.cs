@@ -37,11 +37,11 @@ internal sealed record GroupRecord(
             Dictionary<MessagePosition, Attempt> attempts = [];
             GroupRecord record = new(
                 reader.ReadUInt64(), reader.ReadBoolean(), reader.ReadUInt64(), OffsetTable.Read(reader), OffsetTable.Read(reader), attempts);
-            for (int count = OffsetTable.Bounded(reader.ReadInt32(), AttemptsMax); count > 0; count--)
+            for (int count = RecordFields.Bounded(reader.ReadInt32(), AttemptsMax); count > 0; count--)
             {
-                (StreamId stream, Offset at) = (OffsetTable.ReadStream(reader), OffsetTable.ReadOffset(reader));
+                (StreamId stream, Offset at) = (RecordFields.ReadStream(reader), RecordFields.ReadOffset(reader));
                 attempts[new MessagePosition(stream, new Sequence(at.Sequence), at.Index)] = new Attempt(
-                    OffsetTable.Bounded(reader.ReadByte(), Partitions.Count - 1), OffsetTable.Bounded(reader.ReadInt32(), 1 << 30), reader.ReadBoolean());
+                    RecordFields.Bounded(reader.ReadByte(), Partitions.Count - 1), RecordFields.Bounded(reader.ReadInt32(), 1 << 30), reader.ReadBoolean());
             }
 
             return reader.BaseStream.Position == bytes.Length ? record : null;
@@ -65,7 +65,7 @@ internal sealed record GroupRecord(
         writer.Write(Math.Min(Attempts.Count, AttemptsMax));
         foreach ((MessagePosition job, Attempt attempt) in Attempts.Take(AttemptsMax))
         {
-            OffsetTable.Write(writer, job.Stream);
+            RecordFields.Write(writer, job.Stream);
             writer.Write(job.Sequence.Value);
             writer.Write(job.Index);
             writer.Write((byte)attempt.Partition);

@@ -6,35 +6,36 @@ namespace Bft.Messaging;
 /// <summary>The progress that members of version 0.2.0 recorded: an offset for each stream and partition.</summary>
 /// <remarks>
 /// What all partitions have passed becomes a finished range at once. Beyond that, a job's partition is known only when
-/// the job is read, so the offsets are kept, and snapshots repeat them until the ranges have passed them.
+/// the job is read. So snapshots repeat the rest until <see cref="Version1Migration"/> has converted it. After a reset,
+/// it counts for nothing.
 /// </remarks>
 internal sealed class Version1Progress(TopicProgress progress)
 {
     private const int MembersMax = 256;
 
-    private readonly Dictionary<StreamKey, StreamId> _streams = []; // bound: the topic's streams
     private readonly OrderedDictionary<StreamKey, GroupRecord> _last = []; // bound: MembersMax
     private readonly OffsetTable _done = new();
     private readonly OffsetTable _started = new();
     private readonly Dictionary<MessagePosition, Attempt> _attempts = []; // bound: GroupRecord.AttemptsMax
 
-    /// <inheritdoc cref="TopicProgress.MergeVersion1"/>
+    /// <param name="from">The stream of the member that wrote the record, or null if nothing will replace the record.</param>
+    /// <param name="record">The record.</param>
     public void Merge(StreamKey? from, GroupRecord record)
     {
+        if (progress.Generation > 0)
+        {
+            return;
+        }
+
         foreach (StreamId stream in record.Done.Streams)
         {
-            Offset lowest = RowOf(record.Done, stream).Aggregate((low, next) => next < low ? next : low);
+            Offset lowest = record.Done.RowOf(stream).Aggregate((low, next) => next < low ? next : low);
 
             // No batch is that long, and a record of version 2 could not repeat a higher index.
             progress.Finish(new JobRange(StreamKey.Of(stream), default, lowest with { Index = Math.Min(lowest.Index, Mark.NumberMax) }));
         }
 
         MergeOpen(_done, record.Done);
-        foreach (StreamId stream in _done.Streams.Concat(record.Started.Streams).Concat(record.Attempts.Keys.Select(job => job.Stream)))
-        {
-            _streams[StreamKey.Of(stream)] = stream;
-        }
-
         if (from is not { } member)
         {
             Inherit(record, _started, _attempts);
@@ -56,26 +57,6 @@ internal sealed class Version1Progress(TopicProgress progress)
         _last.Add(member, record with { Done = new OffsetTable() });
     }
 
-    public bool IsDone(JobId id, int partition) => PositionOf(id) is { } job && _done.Covers(job, partition);
-
-    /// <summary>Returns the deliveries that may have happened. Version 0.2.0 did not record whether a crash ended them.</summary>
-    public Mark? MarkOf(JobId id, byte partition)
-    {
-        if (PositionOf(id) is not { } job)
-        {
-            return null;
-        }
-
-        Attempt last = _last.Values.Select(record => AttemptIn(record.Started, record.Attempts))
-            .Append(AttemptIn(_started, _attempts))
-            .MaxBy(attempt => attempt.Count);
-        Suspicion suspicion = last.IsAlone ? Suspicion.Crashed | Suspicion.CrashedAlone : Suspicion.Crashed;
-        return last.Count == 0 ? null : new Mark(last.Count, Version: 0, Holder: 0, DueMs: 0, partition, suspicion);
-
-        Attempt AttemptIn(OffsetTable started, IReadOnlyDictionary<MessagePosition, Attempt> attempts) =>
-            attempts.GetValueOrDefault(job, new Attempt(partition, started.Covers(job, partition) ? 1 : 0, IsAlone: false));
-    }
-
     /// <summary>Returns one record with all that the finished ranges do not say yet, or null if there is nothing.</summary>
     public GroupRecord? Remainder()
     {
@@ -86,17 +67,10 @@ internal sealed class Version1Progress(TopicProgress progress)
             Inherit(record, started, attempts);
         }
 
-        return done.Streams.Any() || started.Streams.Any() || attempts.Count > 0
+        return progress.Generation == 0 && (done.Streams.Any() || started.Streams.Any() || attempts.Count > 0)
             ? new GroupRecord(Run: 0, IsLeaving: true, Held: 0, done, started, attempts)
             : null;
     }
-
-    private static IEnumerable<Offset> RowOf(OffsetTable table, StreamId stream) =>
-        Enumerable.Range(0, Partitions.Count).Select(partition => table[stream, partition]);
-
-    private MessagePosition? PositionOf(JobId id) => _streams.TryGetValue(id.Stream, out StreamId stream)
-        ? new MessagePosition(stream, new Sequence(id.At.Sequence), id.At.Index)
-        : null;
 
     private void Inherit(GroupRecord record, OffsetTable started, Dictionary<MessagePosition, Attempt> attempts)
     {
