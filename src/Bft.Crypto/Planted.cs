@@ -214,6 +214,8 @@ public static class Planted
         new("group-senders-share-one-limit", "one sender's waiting jobs stop the reading of all others"),
         new("group-joins-two-records", "the parts that a crashed member has left are joined with those of the next record"),
         new("group-copy-frees-batch", "the copy of one job frees the other jobs of its batch"),
+        new("group-unhandled-copy-counts", "a job is dropped as a duplicate although its earlier copy expired, was deleted or is a dead letter"),
+        new("group-reset-counts-as-handled", "a job is dropped as a duplicate although a reset has skipped its earlier copy"),
         new("group-reports-unsaved", "a member tells the witnesses of jobs that no record shows as finished"),
         new("group-one-delivery-more", "a job is delivered once more than MaxDeliver allows"),
     ];

@@ -20,11 +20,12 @@ public sealed class JobFilterTests : GroupTest
         await PublishAsync("jobs", "no id", "no id");
         ConcurrentQueue<string> done = [];
 
-        await worker.ConsumeAsync("jobs", (job, _) => Task.Run(() => done.Enqueue(job.GetText()), Limit), Deduping with { StopAfter = 5 }, Limit);
+        await StoredAsync("jobs", 6);
+
+        await DrainAsync(worker, job => done.Enqueue(job.GetText()));
 
         Assert.Equal(["a", "a", "b", "no id", "no id"], done.Order(StringComparer.Ordinal));
         Assert.Equal(again.MessagePosition, Assert.Single(notices, notice => notice.Kind == BusNoticeKind.Duplicate).Position);
-        await StatusAsync(status => status.Open == 0);
     }
 
     [Theory]
@@ -66,6 +67,58 @@ public sealed class JobFilterTests : GroupTest
         await (await Admin.PlanResetAsync("jobs", StartFrom.Earliest, Limit)).ApplyAsync(Limit);
 
         Assert.Equal(["last", "once"], await WorkAsync("jobs", 2, job => job.AckAsync(Limit), Deduping));
+    }
+
+    [Theory]
+    [InlineData("mill")]
+    [InlineData(null)]
+    public async Task A_copy_runs_once_after_a_restart_if_the_first_has_expired_or_is_a_dead_letter(string? group)
+    {
+        await Carol.PublishAsync("jobs", Text("expired"), new SendOptions { MsgId = "expired", TimeToLive = TimeSpan.FromTicks(1) }, Limit);
+        await SendAsync(Carol, "dead", "dead");
+        await SendAsync(Carol, "handled", "handled");
+        await WorkAsync("jobs", 2, job => job.GetText() == "dead" ? job.TermAsync("no") : job.AckAsync(Limit), Mill with { Group = group });
+
+        foreach (string id in (string[])["handled", "expired", "expired", "dead", "dead"])
+        {
+            await SendAsync(Carol, id, id);
+        }
+
+        Assert.Equal(["dead", "expired"], await WorkAsync("jobs", 2, job => job.AckAsync(Limit), Deduping with { Group = group }));
+        await PublishAsync("jobs", "last");
+        Assert.Equal(["last"], await WorkAsync("jobs", 1, job => job.AckAsync(Limit), Deduping with { Group = group }));
+    }
+
+    [Fact]
+    public async Task A_copy_of_a_job_that_a_reset_has_skipped_runs_and_one_of_a_handled_job_does_not()
+    {
+        await SendAsync(Carol, "handled", "handled");
+        await WorkAsync("jobs", 1, job => job.AckAsync(Limit), Deduping);
+        await SendAsync(Carol, "skipped", "skipped");
+        await (await Admin.PlanResetAsync("jobs", StartFrom.Latest, Limit)).ApplyAsync(Limit);
+        await SendAsync(Carol, "handled", "handled");
+        await SendAsync(Carol, "skipped", "skipped");
+        await StoredAsync("jobs", 4);
+        ConcurrentQueue<string> done = [];
+
+        await DrainAsync(Alice, job => done.Enqueue(job.GetText()));
+
+        Assert.Equal(["skipped"], done);
+    }
+
+    [Fact]
+    public async Task A_copy_waits_for_the_outcome_of_a_running_job()
+    {
+        await SendAsync(Carol, "row", "job");
+        PublishedMessage again = await SendAsync(Carol, "row", "job");
+        await PublishAsync("jobs", "other");
+        await using Consumer consumer = await Alice.OpenConsumerAsync("jobs", Deduping);
+        Job first = (await consumer.FetchAsync(1, Limit))[0];
+        Assert.Equal("other", (await consumer.FetchAsync(1, Limit))[0].GetText());
+
+        await first.TermAsync("no");
+
+        Assert.Equal(again.MessagePosition, (await consumer.FetchAsync(1, Limit))[0].Position);
     }
 
     [Fact]
@@ -122,6 +175,15 @@ public sealed class JobFilterTests : GroupTest
         await PublishAsync(Carol, "jobs", Text("unread") with { Subject = "ship" });
 
         Assert.Contains("order", await WorkAsync("jobs", 2, job => job.AckAsync(Limit), shipping));
+    }
+
+    private async Task DrainAsync(MessageBus worker, Action<Job> handle)
+    {
+        using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(Limit);
+        Task working = worker.ConsumeAsync("jobs", (job, _) => Task.Run(() => handle(job), Limit), Deduping, stop.Token);
+        await StatusAsync(status => status.Open == 0);
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => working);
     }
 
     private Task<PublishedMessage> SendAsync(MessageBus bus, string id, string text) =>

@@ -49,14 +49,14 @@ internal sealed class GroupOperator(GroupRun run)
     private void Reset(JobTopic topic)
     {
         GroupLog log = Read();
-        TopicProgress progress = log.ProgressOf(topic.Subject);
-        log.Reset(topic.Subject, Math.Max(GroupPlan.EpochMs + run.NowMs, topic.Generation + 1), topic.HasJobsAt(run.NowMs));
-        topic.Generation = progress.Generation;
         long beforeMs = !run.HasFaults || run.Random.Next(2) == 0 ? run.NowMs : 0;
-        foreach (GroupJob job in topic.Streams.SelectMany(jobs => jobs).Where(job => job.PublishedAtMs < beforeMs))
+        GroupJob[] skipped = [.. topic.Streams.SelectMany(jobs => jobs).Where(job => job.PublishedAtMs < beforeMs)];
+        long nowMs = Math.Max(GroupPlan.EpochMs + run.NowMs, topic.Generation + 1);
+        log.Reset(topic.Subject, nowMs, topic.HasJobsAt(run.NowMs), [.. skipped.Select(job => job.Range)]);
+        topic.Generation = log.ProgressOf(topic.Subject).Generation;
+        foreach (GroupJob job in skipped)
         {
             job.StoryIn(topic.Generation).IsFinished = true;
-            progress.Finish(job.Range);
         }
 
         _lost.RemoveAll(lost => lost == topic);

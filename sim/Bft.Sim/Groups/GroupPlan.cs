@@ -14,7 +14,7 @@ internal sealed record GroupPlan
     /// <summary>The wall clock at the start of a run.</summary>
     public const long EpochMs = 1_800_000_000_000;
 
-    public GroupPlan(Random random)
+    public GroupPlan(Random random, Random filters)
     {
         IsGroup = !OneIn(10);
         Topics = IsGroup && OneIn(5) ? 2 : 1;
@@ -23,7 +23,8 @@ internal sealed record GroupPlan
         (DelayMaxMs, SkewMaxMs) = (random.Next(1, 5) * TickMs, OneIn(4) ? random.Next(OneIn(3) ? 20_000 : 2000) : 0);
         (HasKillers, HasDelayedJobs, HasLargeJobs, HasManyStreams) = (OneIn(4), OneIn(3), OneIn(4), OneIn(20));
         (DeletesJobs, HasResets, HasRetries) = (OneIn(4), IsGroup && OneIn(8), IsGroup && OneIn(4));
-        (HasMalformedRecords, _, HasSmallBounds) = (IsGroup && OneIn(6), OneIn(8), OneIn(4));
+        (HasMalformedRecords, bool hasFilters, HasSmallBounds) = (IsGroup && OneIn(6), OneIn(8), OneIn(4));
+        HasCopies = hasFilters && filters.Next(3) > 0;
         bool awaitsHandlers = !OneIn(3);
         QueueSettings settings = new(1 << random.Next(7), random.Next(1, 6), awaitsHandlers && OneIn(4) ? null : 3000, awaitsHandlers)
         {
@@ -79,6 +80,9 @@ internal sealed record GroupPlan
     public bool HasRetries { get; }
 
     public bool HasMalformedRecords { get; }
+
+    /// <summary>Whether senders repeat jobs, some jobs expire, and the members drop duplicates.</summary>
+    public bool HasCopies { get; }
 
     /// <summary>Whether members reach their limits of open and delayed jobs.</summary>
     public bool HasSmallBounds { get; }

@@ -27,7 +27,7 @@ internal sealed class GroupRun
     public GroupRun(ulong seed, HostMistake mistake = HostMistake.None)
     {
         (Random, Mistake) = (new Random((int)(Partitions.Mix(seed) >> 33)), mistake);
-        Plan = new GroupPlan(Random);
+        Plan = new GroupPlan(Random, new Random((int)(seed % int.MaxValue)));
         Records = new RecordTopic(Plan.Settings.Retention);
         Topics = [.. Enumerable.Range(0, Plan.Topics).Select(number => new JobTopic(this, number))];
         (Checkers, Operator) = (new GroupCheckers(this), new GroupOperator(this));

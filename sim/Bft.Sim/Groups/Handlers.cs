@@ -115,6 +115,12 @@ internal sealed class Handlers(GroupRun run, QueueMember member, ProcessLife lif
                 continue;
             }
 
+            if (Skips(delivery))
+            {
+                life.IdleSinceMs = null;
+                continue;
+            }
+
             Begin(delivery);
             (Dispatcher.Demand, busy) = (Dispatcher.Demand - 1, busy + 1);
         }
@@ -122,6 +128,27 @@ internal sealed class Handlers(GroupRun run, QueueMember member, ProcessLife lif
         Dispatcher.Demand = run.Plan.Settings.AwaitsHandlers || busy == 0 ? Dispatcher.Demand : 0;
         bool isIdle = Dispatcher.Demand > 0 && busy == before && busy < run.Plan.Settings.MaxAckPending;
         life.IdleSinceMs = isIdle ? life.IdleSinceMs ?? run.NowMs : null;
+    }
+
+    private bool Skips(JobDelivery delivery)
+    {
+        JobStory story = ((GroupJob)delivery.Content).StoryIn(delivery.Generation);
+        if (delivery.IsDuplicate)
+        {
+            run.Checkers.OnDuplicate(story);
+            Dispatcher.Ack(delivery);
+        }
+        else if (story.Job.Kind == JobKind.Expired)
+        {
+            Dispatcher.Skip(delivery);
+        }
+        else
+        {
+            return false;
+        }
+
+        story.IsFinished = true;
+        return true;
     }
 
     private void Begin(JobDelivery delivery)

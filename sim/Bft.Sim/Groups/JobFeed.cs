@@ -81,7 +81,8 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
         }
         else
         {
-            intake.OnRead(FactsOf(job), ContentOf(job));
+            EarlierCopy? earlier = job.EarlierCopy is { } copy ? new EarlierCopy(copy.Facts.Id, copy.LatestDueMs) : null;
+            intake.OnRead(FactsOf(job), ContentOf(job), earlier);
         }
     }
 

@@ -101,8 +101,16 @@ internal sealed class JobTopic
         0 when plan.HasKillers => JobKind.Killer,
         < 5 => JobKind.Poison,
         < 20 when plan.HasLargeJobs => JobKind.NoJob,
+        >= 85 when plan.HasCopies => JobKind.Expired,
         _ => JobKind.Ordinary,
     };
+
+    private static GroupJob? DrawEarlierCopy(List<GroupJob> jobs, ulong key, Random random)
+    {
+        List<GroupJob> unrepeated = jobs.FindAll(job =>
+            job.Kind != JobKind.NoJob && job.Facts.Key == key && !jobs.Exists(later => later.EarlierCopy == job));
+        return unrepeated.Count == 0 ? null : unrepeated[random.Next(unrepeated.Count)];
+    }
 
     private List<GroupJob> NewJobs(StreamId stream, GroupPlan plan, Random random)
     {
@@ -127,7 +135,8 @@ internal sealed class JobTopic
                     IsLarge: plan.HasLargeJobs && random.Next(8) == 0);
                 jobs.Add(new GroupJob(position, facts, kind, atMs)
                 {
-                    Previous = key.Length == 0 ? null : jobs.FindLast(job => job.Facts.Key == facts.Key && job.Facts.DueMs == 0),
+                    Previous = key.Length == 0 ? null : jobs.FindLast(job => job.Facts.Key == facts.Key && job.LatestDueMs == 0),
+                    EarlierCopy = plan.HasCopies && kind != JobKind.NoJob && random.Next(3) == 0 ? DrawEarlierCopy(jobs, facts.Key, random) : null,
                 });
             }
         }

@@ -45,8 +45,7 @@ public sealed class GroupReset
 
         // The ranges in other streams are those of dead letters, which must stay handled.
         JobRange[] finished = [.. progress.Finished.Where(range => !streams.Contains(range.Stream)), .. _before];
-        history.Log.Reset(subject, _bus.Now.ToUnixTimeMilliseconds(), hasJobs: streams.Count > 0);
-        Array.ForEach(finished, progress.Finish);
+        history.Log.Reset(subject, _bus.Now.ToUnixTimeMilliseconds(), hasJobs: streams.Count > 0, finished);
         await history.WriteSnapshotAsync(Topic, cancellationToken).ConfigureAwait(false);
 
         // U2: the witnesses must keep what runs again, even if no member starts for a long time.

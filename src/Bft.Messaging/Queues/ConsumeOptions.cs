@@ -29,7 +29,7 @@ public sealed record ConsumeOptions
     /// <value>The default is null, which takes all jobs.</value>
     public IReadOnlyList<string>? Subjects { get; init; }
 
-    /// <summary>Drops a job if one of its publisher's last so many had the same id and payload.</summary>
+    /// <summary>Drops a job if one of its publisher's last so many had the same id and payload, and was handled.</summary>
     /// <remarks>A consumer that starts reads those messages again, so the topic must still retain them. Set it in all members.</remarks>
     /// <value>From 0 to 10,000,000. The default is 0, which drops nothing.</value>
     public int DuplicateWindow { get; init; }

@@ -132,19 +132,20 @@ public sealed class Consumer : IAsyncDisposable
     /// <summary>An expired job or a duplicate is claimed like any other, so that only one member drops and reports it.</summary>
     private bool Skips(Job job)
     {
-        bool isDuplicate = job.Delivery.Job.Facts.IsDuplicate;
-        if (isDuplicate)
+        if (job.Delivery.IsDuplicate)
         {
             _bus.ReportDuplicate(job);
-        }
-
-        bool isSkipped = isDuplicate || _bus.SkipsAsExpired(job);
-        if (isSkipped)
-        {
             Ack(job);
+            return true;
         }
 
-        return isSkipped;
+        if (_bus.SkipsAsExpired(job))
+        {
+            End(job, dispatcher => dispatcher.Skip(job.Delivery));
+            return true;
+        }
+
+        return false;
     }
 
     /// <summary>The member claims jobs only for callers that wait, and tells the other members how many those are.</summary>

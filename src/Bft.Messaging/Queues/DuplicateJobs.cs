@@ -7,7 +7,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
 
-/// <summary>Finds the jobs that repeat an earlier one of their publisher. Only the consumer's reading uses it.</summary>
+/// <summary>Finds the earlier copy that a job repeats. <see cref="JobCopies"/> decides whether that makes it a duplicate.</summary>
 /// <remarks>
 /// The topic is the only memory, so all members of a group know the same ids and save none. "Earlier" is one fixed order
 /// of a publisher's messages, and not the order of reading. The first copy is therefore never a duplicate, whatever each
@@ -20,15 +20,16 @@ internal sealed class DuplicateJobs(MessageBus bus, TopicStreams streams, int wi
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
-    private readonly Dictionary<UInt128, Place> _first = []; // bound: the window, for each sender
+    private readonly Dictionary<UInt128, Place> _last = []; // bound: the window, for each sender
+    private readonly Dictionary<UInt128, Place> _beforeLast = []; // bound: the same
     private readonly Dictionary<string, Queue<UInt128>> _windows = new(StringComparer.Ordinal); // bound: the same
     private readonly Dictionary<StreamId, Offset> _seen = []; // where the reading of each stream goes on; bound: the topic's streams
 
-    /// <summary>Remembers a message, and returns whether it is a duplicate. The same message may come again.</summary>
-    public bool Add(in Delivery delivery)
+    /// <summary>Remembers a message, and returns the last copy before it. The same message may come again.</summary>
+    public EarlierCopy? Add(in Delivery delivery)
     {
         _seen[delivery.Batch.Header.Id] = JobDecoder.RangeOf(delivery).To;
-        return CopyOf(delivery) is { } copy && Add(copy);
+        return CopyOf(delivery) is { } copy ? Add(copy) : null;
     }
 
     public void OnPurged(TopicPurged purge)
@@ -122,13 +123,20 @@ internal sealed class DuplicateJobs(MessageBus bus, TopicStreams streams, int wi
         }
     }
 
-    private bool Add(Copy copy)
+    private EarlierCopy? Add(Copy copy)
     {
-        if (_first.TryGetValue(copy.Digest, out Place first))
+        if (_last.TryGetValue(copy.Digest, out Place last))
         {
-            bool isDuplicate = Place.Order.Compare(first, copy.Place) < 0 && !IsPurged(first);
-            _first[copy.Digest] = isDuplicate ? first : copy.Place;
-            return isDuplicate;
+            int order = Place.Order.Compare(last, copy.Place);
+            if (order < 0)
+            {
+                _beforeLast[copy.Digest] = last;
+                _last[copy.Digest] = copy.Place with { DueMs = Math.Max(copy.Place.DueMs, last.DueMs) };
+            }
+
+            return order <= 0 && _beforeLast.TryGetValue(copy.Digest, out Place earlier) && !IsPurged(earlier)
+                ? new EarlierCopy(earlier.Job, earlier.DueMs)
+                : null;
         }
 
         if (!_windows.TryGetValue(copy.Sender, out Queue<UInt128>? ids))
@@ -136,14 +144,16 @@ internal sealed class DuplicateJobs(MessageBus bus, TopicStreams streams, int wi
             ids = _windows[copy.Sender] = [];
         }
 
-        _first[copy.Digest] = copy.Place;
+        _last[copy.Digest] = copy.Place;
         ids.Enqueue(copy.Digest);
         if (ids.Count > window)
         {
-            _first.Remove(ids.Dequeue());
+            UInt128 oldest = ids.Dequeue();
+            _last.Remove(oldest);
+            _beforeLast.Remove(oldest);
         }
 
-        return false;
+        return null;
     }
 
     /// <summary>The directory may know of a purge before the reading does.</summary>
@@ -171,11 +181,12 @@ internal sealed class DuplicateJobs(MessageBus bus, TopicStreams streams, int wi
 
         byte[] digest = SHA256.HashData([.. SHA256.HashData(message.Payload.Span), .. Encoding.UTF8.GetBytes($"{message.Sender}{id}")]);
         JobId job = JobId.Of(delivery.MessagePosition);
-        return new Copy(BinaryPrimitives.ReadUInt128LittleEndian(digest), new Place(message.Counter, job), streams.SenderOf(job.Stream));
+        Place place = new(message.Counter, job, message.Envelope.Due?.ToUnixTimeMilliseconds() ?? 0);
+        return new Copy(BinaryPrimitives.ReadUInt128LittleEndian(digest), place, streams.SenderOf(job.Stream));
     }
 
     /// <summary>A publisher's messages are ordered by their streams' incarnations, and then by their places there.</summary>
-    private readonly record struct Place(ulong Counter, JobId Job)
+    private readonly record struct Place(ulong Counter, JobId Job, long DueMs)
     {
         public static Comparer<Place> Order { get; } = Comparer<Place>.Create((left, right) =>
             left.Counter != right.Counter ? left.Counter.CompareTo(right.Counter) : JobId.Compare(left.Job, right.Job));

@@ -13,8 +13,8 @@ internal sealed class JobReader(
     private const long QueueBytesMax = 4 << 20;
 
     private readonly SubjectFilter? _subjects = SubjectsOf(consuming);
-    private readonly DuplicateJobs? _duplicates =
-        consuming.DuplicateWindow > 0 ? new(bus, streams, consuming.DuplicateWindow, SubjectsOf(consuming)) : null;
+    private DuplicateJobs? _duplicates;
+    private int _duplicatesSince; // the intake's count of beginnings, when the ids were first collected
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -28,6 +28,13 @@ internal sealed class JobReader(
                 {
                     Offset next = NextIn(StreamKey.Of(stream), member.Intake);
                     start.Set(stream, new CursorPosition(new Sequence(next.Sequence), MessagesTaken: next.Index));
+                }
+
+                // After a reset, the reading meets old copies again, and must not take later ones for their earlier copies.
+                if (consuming.DuplicateWindow > 0 && _duplicatesSince != member.Intake.Fetching)
+                {
+                    _duplicatesSince = member.Intake.Fetching;
+                    _duplicates = new DuplicateJobs(bus, streams, consuming.DuplicateWindow, _subjects);
                 }
 
                 return member.Intake.Reading;
@@ -176,7 +183,7 @@ internal sealed class JobReader(
 
         // Decrypting takes long, so the lock is not held. The ids of finished jobs count too.
         bool isWanted = _subjects?.Matches(delivery.Message.Subject ?? "") != false;
-        bool isDuplicate = _duplicates is not null && !IsPaused(delivery.Batch.Header.Id) && _duplicates.Add(delivery);
+        EarlierCopy? earlier = _duplicates is null || IsPaused(delivery.Batch.Header.Id) ? null : _duplicates.Add(delivery);
         if (isPassed is true)
         {
             return true;
@@ -192,7 +199,7 @@ internal sealed class JobReader(
 
             if (job is (JobFacts facts, var content))
             {
-                member.Intake.OnRead(facts with { IsDuplicate = isDuplicate }, content);
+                member.Intake.OnRead(facts, content, earlier);
             }
             else if (transfer is not null && isPart)
             {

@@ -18,7 +18,7 @@ internal sealed class GroupCheckers
         _all =
         [
             _noLoss, new KeyOrder(run), _progress, new DurableAcks(run), new MarkedRepeats(run), new NoIdleWorker(run),
-            new ExclusiveKeys(run), _overruns, new KeptDelays(run), _silence, new DeliveryCounts(run),
+            new ExclusiveKeys(run), _overruns, new KeptDelays(run), _silence, new DeliveryCounts(run), new DroppedCopies(run),
         ];
     }
 
@@ -61,6 +61,8 @@ internal sealed class GroupCheckers
         call.Story.WaitingSinceMs = null;
         call.Process.Calls.Add(call);
     }
+
+    public void OnDuplicate(JobStory story) => _noLoss.OnDuplicate(story);
 
     public void OnStillRunning(HandlerCall call) => _overruns.OnStillRunning(call);
 

@@ -58,5 +58,5 @@ internal sealed class IdleSilence(GroupRun run) : GroupChecker(run, "bounded", "
 
     /// <summary>The members learn that retention has deleted a delayed job only when it is due, and then record that.</summary>
     private bool IsAwaited(JobStory story) => story is { SavedAtMs: null, Job.IsDeleted: true }
-        && Math.Max(story.Job.Facts.DueMs, story.Mark.DueMs) + Plan.SkewMaxMs > GroupPlan.EpochMs + NowMs;
+        && Math.Max(story.Job.LatestDueMs, story.Mark.DueMs) + Plan.SkewMaxMs > GroupPlan.EpochMs + NowMs;
 }

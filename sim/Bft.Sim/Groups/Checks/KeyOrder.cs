@@ -5,7 +5,7 @@ internal sealed class KeyOrder(GroupRun run) : GroupChecker(run, "order", "key-o
 {
     public override void OnDelivered(HandlerCall call)
     {
-        if (call.Story.Job is { Facts.DueMs: 0, Previous: { } previous } job && previous.StoryIn(call.Story.Generation).IsOpen)
+        if (call.Story.Job is { LatestDueMs: 0, Previous: { } previous } job && previous.StoryIn(call.Story.Generation).IsOpen)
         {
             Fail($"Job {job} began before {previous}, the earlier job with its key, had ended.");
         }

@@ -2,7 +2,7 @@ using Bft.Messaging;
 
 namespace Bft.Sim.Groups;
 
-/// <summary>Promise 2: in a connected group, no job waits while a worker is idle, unless a job with its key is before it.</summary>
+/// <summary>Promise 2: in a connected group, no job waits while a worker is idle, unless its copy or a job with its key is before it.</summary>
 /// <remarks>
 /// Handing a job over takes some trips of a record, and finding a crashed member takes a roll call. Nothing is expected
 /// while a job must run alone, or if the limits of open jobs are tiny.
@@ -34,7 +34,7 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         long limitMs = TripsMs + (Array.Exists(processes, MayBeMissed) ? GroupPlan.SilenceMs + TripsMs : 0);
         foreach (JobStory story in unsaved)
         {
-            bool couldRun = !isExcused && story.IsOpen && IsDue(story)
+            bool couldRun = !isExcused && story.IsOpen && IsDue(story) && !IsBehindItsCopy(story)
                 && !IsBehindItsKey(story, unsaved, processes) && !IsBehindUnknownKey(story, unsaved);
             story.WaitingSinceMs = couldRun ? story.WaitingSinceMs ?? NowMs : null;
             if (NowMs - Math.Max(sinceMs, story.WaitingSinceMs ?? NowMs) > limitMs)
@@ -43,6 +43,8 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
             }
         }
     }
+
+    private static bool IsBehindItsCopy(JobStory story) => story.Job.EarlierCopy?.StoryIn(story.Generation) is { SavedAtMs: null };
 
     /// <summary>A partition's new owner cannot read the key of a claimed job that retention has deleted.</summary>
     private static bool IsBehindUnknownKey(JobStory story, JobStory[] unsaved) => story.Job.Facts.Key != 0 && Array.Exists(
@@ -55,7 +57,7 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
     private bool MustRunAlone(JobStory story) =>
         story.Mark.Suspicion.HasFlag(Suspicion.Crashed) && story.Mark.Count >= Math.Min(2, Plan.Settings.MaxDeliver);
 
-    private bool IsDue(JobStory story) => GroupPlan.EpochMs + NowMs - Plan.SkewMaxMs >= story.Job.Facts.DueMs
+    private bool IsDue(JobStory story) => GroupPlan.EpochMs + NowMs - Plan.SkewMaxMs >= story.Job.LatestDueMs + (story.Job.EarlierCopy is null ? 0 : 1)
         && story.Calls.TrueForAll(call => call.Outcome != Outcome.Running
             && (call.Outcome != Outcome.Failed || NowMs >= call.EndMs + call.DelayMs + (2 * Plan.SkewMaxMs)));
 

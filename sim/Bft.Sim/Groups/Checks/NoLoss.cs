@@ -1,6 +1,6 @@
 namespace Bft.Sim.Groups;
 
-/// <summary>Every job is completed or becomes a dead letter, unless retention deletes it or a reset skips it.</summary>
+/// <summary>Every job is completed or becomes a dead letter, unless it expires, is deleted, is skipped by a reset, or repeats one that was completed.</summary>
 internal sealed class NoLoss(GroupRun run) : GroupChecker(run, "validity", "no-loss")
 {
     /// <summary>Nobody reads a job again once a record has passed it, so it must be finished by then.</summary>
@@ -9,6 +9,14 @@ internal sealed class NoLoss(GroupRun run) : GroupChecker(run, "validity", "no-l
         if (story.IsOpen)
         {
             Fail($"The group's progress has passed job {story.Job}, which is neither done nor a dead letter.");
+        }
+    }
+
+    public void OnDuplicate(JobStory story)
+    {
+        if (story.Job.EarlierCopy?.WasHandled != true)
+        {
+            Fail($"Job {story.Job} was dropped as a duplicate, although no handler has completed a copy of it.");
         }
     }
 

@@ -53,7 +53,7 @@ internal sealed class Dispatcher(QueueSettings settings, OpenJobs jobs, Progress
     {
         while (_runningAlone == 0 && jobs.Running.Count < settings.MaxAckPending && Next(storedRecord) is { } job)
         {
-            JobDelivery delivery = new(job, job.Mark) { Generation = changes.Generation };
+            JobDelivery delivery = new(job, job.Mark) { Generation = changes.Generation, IsDuplicate = jobs.Copies.IsDuplicate(job.Id) };
             Extend(delivery);
             job.Delivery = delivery;
             _runningAlone += RunsAlone(job) ? 1 : 0;
@@ -82,13 +82,11 @@ internal sealed class Dispatcher(QueueSettings settings, OpenJobs jobs, Progress
             return;
         }
 #endif
-        if (!delivery.Job.IsFinished)
-        {
-            changes.Finish(delivery.Job.Id.Range(delivery.Job.Facts.EndsBatch));
-        }
-
-        End(delivery);
+        Finish(delivery, isHandled: delivery.Job.Stage != Stage.Dying);
     }
+
+    /// <summary>Finishes a job that has expired, so that no handler gets it.</summary>
+    public void Skip(JobDelivery delivery) => Finish(delivery, isHandled: false);
 
     /// <param name="delivery">The delivery that failed.</param>
     /// <param name="reason">The reason, for the dead letter.</param>
@@ -190,6 +188,21 @@ internal sealed class Dispatcher(QueueSettings settings, OpenJobs jobs, Progress
         }
 
         return null;
+    }
+
+    private void Finish(JobDelivery delivery, bool isHandled)
+    {
+        JobRange job = delivery.Job.Id.Range(delivery.Job.Facts.EndsBatch);
+        if (!delivery.Job.IsFinished && isHandled)
+        {
+            changes.Finish(job);
+        }
+        else if (!delivery.Job.IsFinished)
+        {
+            changes.FinishUnhandled(job);
+        }
+
+        End(delivery);
     }
 
     private void End(JobDelivery delivery, Mark? next = null)

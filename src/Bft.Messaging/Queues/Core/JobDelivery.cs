@@ -18,6 +18,9 @@ internal sealed class JobDelivery(OpenJob job, Mark claim)
     /// <summary>The generation of the progress in which it began.</summary>
     public long Generation { get; init; }
 
+    /// <summary>Whether an earlier copy of the job was handled. The host then acknowledges it without a handler.</summary>
+    public bool IsDuplicate { get; init; }
+
     /// <summary>When its time to acknowledge ends, by the monotonic clock.</summary>
     public long DeadlineMs { get; set; }
 

@@ -114,13 +114,14 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
 
     /// <param name="job">The next job of a stream.</param>
     /// <param name="content">Its content, or null for a large job.</param>
-    public void OnRead(JobFacts job, object? content)
+    /// <param name="earlier">The last earlier job of its publisher with the same id and payload, if the host knows one.</param>
+    public void OnRead(JobFacts job, object? content, EarlierCopy? earlier = null)
     {
         Advance(job.Id.Range(job.EndsBatch));
-        OnFetched(job, content);
+        OnFetched(earlier is { } copy ? jobs.Copies.Add(job, copy) : job, content);
     }
 
-    /// <inheritdoc cref="OnRead"/>
+    /// <summary>Takes a job that <see cref="Wanted"/> has named, with its content, or null for a large job.</summary>
     public void OnFetched(JobFacts job, object? content)
     {
         _awaited.Remove(job.Id);
@@ -266,7 +267,7 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     {
         if (range.From < range.To)
         {
-            changes.Finish(range);
+            changes.FinishUnhandled(range);
         }
     }
 

@@ -10,10 +10,9 @@ namespace Bft.Messaging;
 /// <param name="Partition">Its partition.</param>
 /// <param name="EndsBatch">Whether it is the last message of its batch.</param>
 /// <param name="IsLarge">Whether it is a large message, whose parts only the member that claims it collects.</param>
-/// <param name="IsDuplicate">Whether the member that claims it acknowledges it without a handler.</param>
 [StructLayout(LayoutKind.Sequential, Pack = 4)]
 internal readonly record struct JobFacts(
-    JobId Id, long DueMs, ulong Key, int Bytes, byte Partition, bool EndsBatch, bool IsLarge = false, bool IsDuplicate = false);
+    JobId Id, long DueMs, ulong Key, int Bytes, byte Partition, bool EndsBatch, bool IsLarge = false);
 
 /// <summary>A job that a member has read and that is not finished. Only the queue changes it.</summary>
 /// <param name="facts">What was read.</param>
@@ -54,6 +53,12 @@ internal sealed class OpenJob(JobFacts facts, long order, JobShare share)
 
     /// <summary>The number of this member's record that must be stored before the job runs.</summary>
     public long RecordNumber { get; set; }
+
+    /// <summary>The open job that this one repeats, and for whose outcome it waits.</summary>
+    public OpenJob? EarlierCopy { get; set; }
+
+    /// <summary>The job that waits for this one's outcome.</summary>
+    public OpenJob? LaterCopy { get; set; }
 
     public KeyQueue? Queue { get; set; }
 

@@ -57,6 +57,8 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
 
     public JobShares Shares { get; } = new(settings);
 
+    public JobCopies Copies { get; } = new(progress);
+
     /// <summary>A delayed job is opened early only while there is much room.</summary>
     private long OpenByMs => clock.WallMs + (Shares.Open < settings.OpenMax / 2 ? SoonMs : 0);
 
@@ -97,6 +99,7 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
             job.Mark = mark ?? job.Mark;
             _jobs.Set(job.Id, job);
             Shares.CountOpen(share, +1);
+            AwaitEarlierCopy(job);
             Update(job);
         }
     }
@@ -134,6 +137,7 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
 
     public void OnFinished(JobRange range)
     {
+        Copies.OnFinished(range);
         foreach (JobId id in _jobs.In(range))
         {
             OpenJob job = Find(id)!;
@@ -146,6 +150,7 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     public void Clear()
     {
         Shares.ClearDistant();
+        Copies.Clear();
         foreach ((JobId id, OpenJob job) in _jobs.Entries.ToArray())
         {
             job.IsFinished = true;
@@ -244,7 +249,7 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
             : job.Mark.Holder == Run ? (job.IsAhead && !isNext ? Stage.ClaimedAhead : Stage.Claimed)
             : job.Mark.Holder != 0 ? Stage.Elsewhere
             : !job.HasEntered || job.Mark.DueMs > clock.WallMs ? Stage.Delayed
-            : isNext ? Stage.Ready
+            : isNext && job.EarlierCopy is null ? Stage.Ready
             : Stage.Blocked;
     }
 
@@ -288,6 +293,16 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
         }
     }
 
+    /// <summary>A job with a key waits for its copy in that key's order. To wait twice could block two keys with each other.</summary>
+    private void AwaitEarlierCopy(OpenJob job)
+    {
+        if (job.Facts.Key == 0 && Copies.EarlierOf(job.Id) is { } id && Find(id) is { LaterCopy: null } earlier)
+        {
+            job.EarlierCopy = earlier;
+            earlier.LaterCopy = job;
+        }
+    }
+
     private void Enter(OpenJob job)
     {
         (job.HasEntered, job.Order) = (true, ++_order);
@@ -311,6 +326,12 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
         if (job.Queue?.Jobs.Count == 0)
         {
             _keys.Remove(new KeyHash(job.Facts.Key, job.Facts.Partition));
+        }
+
+        if (job.LaterCopy is { } later)
+        {
+            later.EarlierCopy = null;
+            Update(later);
         }
     }
 

@@ -20,6 +20,25 @@ internal sealed class ProgressChanges(TopicProgress progress)
         progress.Finish(range);
     }
 
+    /// <summary>Finishes jobs without a handler's success, so that a later copy of one still runs.</summary>
+    public void FinishUnhandled(JobRange range)
+    {
+#if PLANTED
+        if (Crypto.Planted.Is("group-unhandled-copy-counts"))
+        {
+            Finish(range);
+            return;
+        }
+#endif
+        foreach (JobRange open in progress.OpenIn(range).ToArray())
+        {
+            _unrecorded.FinishUnhandled(open);
+            progress.FinishUnhandled(open);
+        }
+
+        Finish(range);
+    }
+
     public void Mark(JobId id, Mark mark)
     {
         _unrecorded.SetMark(id, mark);

@@ -297,7 +297,7 @@ internal sealed class QueueMember : IProgressListener
     {
         foreach (ProgressSection section in record.Sections.Where(section => section.Subject == _subject))
         {
-            Recorded.Merge(section with { Marks = [] });
+            Recorded.Merge(section with { Marks = [], Unhandled = [] });
         }
     }
 
@@ -388,7 +388,7 @@ internal sealed class QueueMember : IProgressListener
         ProgressSection changes = _changes.Take(_subject);
 #if PLANTED
         changes = Crypto.Planted.Is("group-records-list-all") ? _progress.ToSection(_subject) : changes;
-        changes = Crypto.Planted.Is("group-stop-forgets-acks") && isLeaving ? changes with { Finished = [] } : changes;
+        changes = Crypto.Planted.Is("group-stop-forgets-acks") && isLeaving ? changes with { Finished = [], Unhandled = [] } : changes;
 #endif
         ProgressRecord record = isSnapshot ? _log.Snapshot(_recorded) : new ProgressRecord(_recorded, [changes]);
         return new OutgoingRecord(RecordCodec.Encode(record, _settings.PayloadBytesMax), isSnapshot);

@@ -3,7 +3,7 @@ namespace Bft.Messaging;
 /// <summary>Where an open job stands, in the view of one member.</summary>
 internal enum Stage : byte
 {
-    /// <summary>It waits for an earlier job with its key.</summary>
+    /// <summary>It waits for an earlier job with its key, or for an earlier copy of itself.</summary>
     Blocked,
 
     /// <summary>It waits for its time.</summary>

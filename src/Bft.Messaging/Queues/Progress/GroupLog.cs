@@ -52,10 +52,19 @@ internal sealed class GroupLog
     /// The time outranks an earlier reset whose record retention has deleted. A topic without jobs keeps its generation,
     /// because a member may begin there without having read this reset, and its progress must still count.
     /// </remarks>
-    public void Reset(string subject, long nowMs, bool hasJobs)
+    /// <param name="subject">Names the topic.</param>
+    /// <param name="nowMs">The wall clock.</param>
+    /// <param name="hasJobs">Whether the topic has ever had a job.</param>
+    /// <param name="finished">The jobs that count as finished afterwards. Those that were handled still count as such.</param>
+    public void Reset(string subject, long nowMs, bool hasJobs, params IReadOnlyList<JobRange> finished)
     {
         TopicProgress progress = ProgressOf(subject);
+        JobRange[] unhandled = [.. finished.SelectMany(progress.UnhandledIn)];
+#if PLANTED
+        unhandled = Crypto.Planted.Is("group-reset-counts-as-handled") ? [] : unhandled;
+#endif
         progress.Reset(hasJobs ? Math.Max(progress.Generation + 1, nowMs) : progress.Generation);
+        progress.Merge(new ProgressSection(subject, progress.Generation, finished, []) { Unhandled = unhandled });
         EntryOf(subject).Version1 = null;
         Vouch(subject);
     }

@@ -7,7 +7,11 @@ namespace Bft.Messaging;
 /// <param name="Marks">Marks, in order within each stream.</param>
 /// <param name="Version1">What <see cref="Version1Migration"/> has not converted yet.</param>
 internal sealed record ProgressSection(
-    string Subject, long Generation, IEnumerable<JobRange> Finished, IEnumerable<(JobId Id, Mark Value)> Marks, GroupRecord? Version1 = null);
+    string Subject, long Generation, IEnumerable<JobRange> Finished, IEnumerable<(JobId Id, Mark Value)> Marks, GroupRecord? Version1 = null)
+{
+    /// <summary>The finished ranges that no handler has completed, in order within each stream.</summary>
+    public IEnumerable<JobRange> Unhandled { get; init; } = [];
+}
 
 /// <summary>What a member says about itself in each record.</summary>
 internal sealed record MemberState

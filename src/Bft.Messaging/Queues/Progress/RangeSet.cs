@@ -19,6 +19,14 @@ internal sealed class RangeSet
         return block < _blocks.Count && _blocks[block][index] is var range && !(at < range.From) ? range.To : at;
     }
 
+    /// <summary>Returns the parts of the set that lie between two offsets, in order.</summary>
+    public IEnumerable<(Offset From, Offset To)> Within(Offset from, Offset to)
+    {
+        (int block, int index) = FirstThatReaches(from);
+        return _blocks.Skip(block).SelectMany(ranges => ranges).Skip(index).TakeWhile(range => range.From < to)
+            .Where(range => from < range.To).Select(range => (Offset.Max(range.From, from), to < range.To ? to : range.To));
+    }
+
     /// <summary>Returns false if the set contained the whole range already.</summary>
     public bool Add(Offset from, Offset to)
     {

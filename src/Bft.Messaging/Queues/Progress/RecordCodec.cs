@@ -109,11 +109,37 @@ internal static class RecordCodec
             writer.Write7BitEncodedInt64((long)next);
         }
 
-        writer.Write7BitEncodedInt64(record.Sections.Count);
-        foreach (ProgressSection section in record.Sections)
+        ProgressSection[] sections = [.. record.Sections.SelectMany(Split)];
+        writer.Write7BitEncodedInt64(sections.Length);
+        foreach (ProgressSection section in sections)
         {
             SectionCodec.Write(writer, section);
         }
+    }
+
+    /// <summary>
+    /// A topic's unhandled jobs follow its section as the finished ranges of a second one. They are finished too, so a
+    /// reader that does not tell the two apart has the right progress.
+    /// </summary>
+    private static ProgressSection[] Split(ProgressSection section) =>
+        section.Unhandled.Any() ? [section, new(section.Subject, section.Generation, section.Unhandled, [])] : [section];
+
+    private static List<ProgressSection> Join(List<ProgressSection> read)
+    {
+        List<ProgressSection> sections = new(read.Count);
+        foreach (ProgressSection section in read)
+        {
+            if (sections is [.., var last] && last.Subject == section.Subject && last.Generation == section.Generation)
+            {
+                sections[^1] = last with { Unhandled = section.Finished };
+            }
+            else
+            {
+                sections.Add(section);
+            }
+        }
+
+        return sections;
     }
 
     private static ProgressRecord Read(BinaryReader reader, byte[] bytes)
@@ -138,7 +164,7 @@ internal static class RecordCodec
             covers[SectionCodec.ReadStream(reader)] = (ulong)reader.ReadNumber(long.MaxValue);
         }
 
-        List<ProgressSection> sections = List(reader, GroupLog.TopicsMax, () => SectionCodec.Read(reader, bytes));
+        List<ProgressSection> sections = Join(List(reader, 2 * GroupLog.TopicsMax, () => SectionCodec.Read(reader, bytes)));
         return new ProgressRecord(member, sections, (flags & Snapshot) == 0 ? null : new SnapshotScope(covers, (flags & AllTopics) != 0));
     }
 

@@ -20,7 +20,10 @@ internal sealed class TopicProgress
     private readonly HashSet<StreamKey> _purged = []; // bound: PurgedMax, and the streams of one purge
     private readonly Dictionary<StreamKey, RangeSet> _finished = []; // bound: the streams of the topic and of its dead letters
     private readonly HashSet<JobId> _claimed = []; // bound: MaxAckPending for each member
+    private readonly UnhandledJobs _unhandled;
     private JobMap<Mark> _marks = new(); // bound: the members' open jobs
+
+    public TopicProgress() => _unhandled = new UnhandledJobs(this);
 
     /// <summary>Grows with each reset. Progress of a lower generation is ignored.</summary>
     public long Generation { get; private set; }
@@ -62,6 +65,7 @@ internal sealed class TopicProgress
         {
             Finish(new JobRange(stream, default, new Offset(ulong.MaxValue, 0)));
             _finished.Remove(stream);
+            _unhandled.Forget(stream);
         }
 
         if (isFinal)
@@ -75,6 +79,31 @@ internal sealed class TopicProgress
     public Offset SkipFinished(JobId id) => _finished.TryGetValue(id.Stream, out RangeSet? ranges) ? ranges.Skip(id.At) : id.At;
 
     public bool IsFinished(JobId id) => SkipFinished(id) != id.At || IsPurged(id.Stream);
+
+    /// <summary>Tells whether a handler has completed a job, or an earlier copy of it.</summary>
+    public bool IsHandled(JobId id) => SkipFinished(id) != id.At && !_unhandled.Contains(id);
+
+    /// <summary>Returns the parts of a range that are not finished.</summary>
+    public IEnumerable<JobRange> OpenIn(JobRange range)
+    {
+        foreach ((Offset from, Offset to) in _finished.GetValueOrDefault(range.Stream)?.Within(range.From, range.To) ?? [])
+        {
+            if (range.From < from)
+            {
+                yield return range with { To = from };
+            }
+
+            range = range with { From = to };
+        }
+
+        if (range.From < range.To)
+        {
+            yield return range;
+        }
+    }
+
+    /// <summary>Returns the parts of a range that no handler has completed, whether they are open or finished.</summary>
+    public IEnumerable<JobRange> UnhandledIn(JobRange range) => OpenIn(range).Concat(_unhandled.In(range));
 
     public Mark? MarkOf(JobId id) => _marks.TryGet(id, out Mark mark) ? mark : null;
 
@@ -102,6 +131,16 @@ internal sealed class TopicProgress
         }
 
         Listener?.OnFinished(range);
+    }
+
+    /// <summary>Finishes jobs that no handler has completed.</summary>
+    public void FinishUnhandled(JobRange range)
+    {
+        Finish(range);
+        if (!IsPurged(range.Stream))
+        {
+            _unhandled.Add(range);
+        }
     }
 
     /// <summary>Takes a mark unless the job is finished or has a newer one.</summary>
@@ -134,6 +173,11 @@ internal sealed class TopicProgress
             Finish(range);
         }
 
+        foreach (JobRange range in section.Unhandled)
+        {
+            FinishUnhandled(range);
+        }
+
         foreach ((JobId id, Mark mark) in section.Marks)
         {
             SetMark(id, mark);
@@ -144,6 +188,7 @@ internal sealed class TopicProgress
     public void Reset(long generation)
     {
         _finished.Clear();
+        _unhandled.Clear();
         _claimed.Clear();
         Generation = generation;
         _marks = new JobMap<Mark>();
@@ -151,5 +196,5 @@ internal sealed class TopicProgress
     }
 
     /// <summary>The section refers to this object, so encode it before the next change.</summary>
-    public ProgressSection ToSection(string subject) => new(subject, Generation, Finished, Marks);
+    public ProgressSection ToSection(string subject) => new(subject, Generation, Finished, Marks) { Unhandled = _unhandled.Ranges };
 }
