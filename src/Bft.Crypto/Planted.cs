@@ -216,6 +216,8 @@ public static class Planted
         new("group-copy-frees-batch", "the copy of one job frees the other jobs of its batch"),
         new("group-unhandled-copy-counts", "a job is dropped as a duplicate although its earlier copy expired, was deleted or is a dead letter"),
         new("group-reset-counts-as-handled", "a job is dropped as a duplicate although a reset has skipped its earlier copy"),
+        new("group-typo-finishes-jobs", "a member finishes the jobs with other subjects although one of its patterns has matched none"),
+        new("group-admits-other-subjects", "a member works with other subjects than its group or the topic's owner has settled on"),
         new("group-reports-unsaved", "a member tells the witnesses of jobs that no record shows as finished"),
         new("group-one-delivery-more", "a job is delivered once more than MaxDeliver allows"),
     ];

@@ -162,6 +162,37 @@ public sealed class JobFilterTests : GroupTest
         Assert.Equal(["later"], await WorkAsync("jobs", 1, job => job.AckAsync(Limit), images with { Subjects = ["icon", "image/#"] }));
     }
 
+    [Theory]
+    [InlineData("mill")]
+    [InlineData(null)]
+    public async Task A_worker_with_corrected_subjects_gets_the_jobs_that_a_mistyped_one_has_passed_over_and_no_others(string? group)
+    {
+        foreach (string subject in (string[])["image/png", "icon", "mail", "image/gif", "icon"])
+        {
+            await PublishAsync(Carol, "jobs", Text(subject) with { Subject = subject });
+        }
+
+        ConsumeOptions mistyped = Mill with { Group = group, Subjects = ["images/#", "icon"] };
+        Assert.Equal(["icon", "icon"], await WorkAsync("jobs", 2, job => job.AckAsync(Limit), mistyped));
+
+        Assert.Equal(["image/gif", "image/png"], await WorkAsync("jobs", 2, job => job.AckAsync(Limit), mistyped with { Subjects = ["image/#", "icon"] }));
+    }
+
+    [Fact]
+    public async Task A_reset_lets_a_group_take_other_subjects()
+    {
+        await PublishAsync(Carol, "jobs", Text("gif") with { Subject = "image/gif" });
+        await PublishAsync(Carol, "jobs", Text("png") with { Subject = "image/png" });
+        await WorkAsync("jobs", 1, job => job.AckAsync(Limit), Mill with { Subjects = ["image/png"] });
+        ConsumeOptions wider = Mill with { Subjects = ["image/#"] };
+        Exception refusal = await Assert.ThrowsAsync<MessagingStateException>(() => WorkAsync("jobs", 1, job => job.AckAsync(Limit), wider));
+        Assert.Contains("`bft group reset mill --topic jobs --from earliest`", refusal.Message, StringComparison.Ordinal);
+
+        await (await Admin.PlanResetAsync("jobs", StartFrom.Earliest, Limit)).ApplyAsync(Limit);
+
+        Assert.Equal(["gif", "png"], await WorkAsync("jobs", 2, job => job.AckAsync(Limit), wider));
+    }
+
     [Fact]
     public async Task A_copy_under_a_subject_that_the_worker_does_not_take_is_no_first_copy_after_a_restart()
     {

@@ -42,6 +42,11 @@ internal sealed class GroupJob(MessagePosition position, JobFacts facts, JobKind
     /// <summary>The last job before it with the same id and payload.</summary>
     public GroupJob? EarlierCopy { get; init; }
 
+    public string Subject { get; init; } = "a";
+
+    /// <summary>Whether the group is not meant to run it.</summary>
+    public bool IsForeign => !GroupPlan.Subjects.Contains(Subject, StringComparer.Ordinal);
+
     /// <summary>For a retried dead letter, the generation of the progress in which it was retried.</summary>
     public long? RetriedIn { get; init; }
 
@@ -57,7 +62,7 @@ internal sealed class GroupJob(MessagePosition position, JobFacts facts, JobKind
     /// <summary>A reset begins a new generation of the progress, and with it a new story of each job.</summary>
     public JobStory StoryIn(long generation) => _stories.TryGetValue(generation, out JobStory? known)
         ? known
-        : _stories[generation] = new JobStory(this, generation) { IsFinished = kind == JobKind.NoJob || RetriedIn < generation };
+        : _stories[generation] = new JobStory(this, generation) { IsFinished = kind == JobKind.NoJob || IsForeign || RetriedIn < generation };
 
     public override string ToString() =>
         FormattableString.Invariant($"{facts.Id.Stream.Low:x8}/{facts.Id.At.Sequence}/{facts.Id.At.Index}");

@@ -19,10 +19,16 @@ internal sealed class GroupMember
 
     public GroupMember(GroupRun run, RecordStream stream, JobTopic topic)
     {
-        (_run, _stream, Life) = (run, stream, new ProcessLife(topic, run.NowMs));
+        (_run, _stream, Life) = (run, stream, new ProcessLife(topic, run.NowMs) { HasTypo = run.NowMs < run.Plan.TypoUntilMs });
         ulong number = (ulong)run.Random.NextInt64(1, long.MaxValue);
         Life.Runs.Add(number);
-        _member = new QueueMember(number, topic.Subject, run.Plan.Settings with { SenderOf = topic.SenderOf }, run.Plan.IsGroup);
+        QueueSettings settings = run.Plan.Settings with { SenderOf = topic.SenderOf, Subjects = DrawSubjects() };
+        _member = new QueueMember(number, topic.Subject, settings, run.Plan.IsGroup);
+        if (run.Plan.NamesSubjects)
+        {
+            _member.Intake.Subjects.OnSettled(SubjectClaim.Of(GroupPlan.Subjects));
+        }
+
         (_records, _jobs) = (new RecordFeed(run, _member, topic), new JobFeed(run, _member.Intake, topic));
         _handlers = new Handlers(run, _member, Life);
         JumpClock();
@@ -89,6 +95,10 @@ internal sealed class GroupMember
             _run.Operator.OnLostProgress(Life.Topic);
             End(isClean: false);
         }
+        else if (_member.Intake.Subjects.AreRefused || (Life.HasTypo && _run.NowMs >= _run.Plan.TypoUntilMs))
+        {
+            End(isClean: true);
+        }
         else if (!_handlers.TryStep())
         {
             End(isClean: false);
@@ -120,10 +130,22 @@ internal sealed class GroupMember
         _run.Checkers.OnEnded(Life, isClean);
     }
 
+    /// <summary>Patterns that all match cannot be told from meant ones, unless the topic's owner has named those.</summary>
+    private IReadOnlyList<string>? DrawSubjects()
+    {
+        if (!Life.HasTypo)
+        {
+            return _run.Plan.HasSubjects ? GroupPlan.Subjects : null;
+        }
+
+        string[][] typos = [["x"], ["a", "x"], ["a"]];
+        return typos[_run.Random.Next(_run.Plan.NamesSubjects ? 3 : 2)];
+    }
+
     private PendingRecord? Send(OutgoingRecord? record)
     {
         Life.RecordsMade += record is null ? 0 : 1;
-        return record is null ? null : new PendingRecord(_run, _stream, Life.Topic.Subject, record.Parts, Life);
+        return record is null ? null : new PendingRecord(_run, _stream, Life.Topic.Subject, record.Parts, Life) { Claim = record.Claim };
     }
 
     private void StoreIf(bool isDue)

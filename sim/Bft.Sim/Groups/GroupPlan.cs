@@ -25,6 +25,9 @@ internal sealed record GroupPlan
         (DeletesJobs, HasResets, HasRetries) = (OneIn(4), IsGroup && OneIn(8), IsGroup && OneIn(4));
         (HasMalformedRecords, bool hasFilters, HasSmallBounds) = (IsGroup && OneIn(6), OneIn(8), OneIn(4));
         HasCopies = hasFilters && filters.Next(3) > 0;
+        HasSubjects = hasFilters && (!HasCopies || filters.Next(2) == 0);
+        NamesSubjects = HasSubjects && IsGroup && filters.Next(2) == 0;
+        TypoUntilMs = HasSubjects ? filters.Next(20_000) : 0;
         bool awaitsHandlers = !OneIn(3);
         QueueSettings settings = new(1 << random.Next(7), random.Next(1, 6), awaitsHandlers && OneIn(4) ? null : 3000, awaitsHandlers)
         {
@@ -41,6 +44,9 @@ internal sealed record GroupPlan
 
         bool OneIn(int runs) => random.Next(runs) == 0;
     }
+
+    /// <summary>The subjects that a group with subjects is meant to take.</summary>
+    public static IReadOnlyList<string> Subjects { get; } = ["a", "b"];
 
     public QueueSettings Settings { get; }
 
@@ -83,6 +89,15 @@ internal sealed record GroupPlan
 
     /// <summary>Whether senders repeat jobs, some jobs expire, and the members drop duplicates.</summary>
     public bool HasCopies { get; }
+
+    /// <summary>Whether the group takes only the jobs with <see cref="Subjects"/>.</summary>
+    public bool HasSubjects { get; }
+
+    /// <summary>Whether the topic's owner has named those subjects, as it must for a topic that deletes finished jobs.</summary>
+    public bool NamesSubjects { get; }
+
+    /// <summary>Until then, the members run with mistyped subjects.</summary>
+    public long TypoUntilMs { get; }
 
     /// <summary>Whether members reach their limits of open and delayed jobs.</summary>
     public bool HasSmallBounds { get; }

@@ -61,7 +61,7 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
             {
                 intake.OnDeleted(topic.DeletedFrom(job));
             }
-            else if (!intake.TryPass(job.Range, job.Facts.Partition))
+            else if (!intake.TryPass(job.Range, job.Facts.Partition, job.Subject))
             {
                 if (!intake.HasRoom)
                 {

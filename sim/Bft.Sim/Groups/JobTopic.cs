@@ -105,10 +105,10 @@ internal sealed class JobTopic
         _ => JobKind.Ordinary,
     };
 
-    private static GroupJob? DrawEarlierCopy(List<GroupJob> jobs, ulong key, Random random)
+    private static GroupJob? DrawEarlierCopy(List<GroupJob> jobs, ulong key, string subject, Random random)
     {
         List<GroupJob> unrepeated = jobs.FindAll(job =>
-            job.Kind != JobKind.NoJob && job.Facts.Key == key && !jobs.Exists(later => later.EarlierCopy == job));
+            job.Kind != JobKind.NoJob && job.Facts.Key == key && job.Subject == subject && !jobs.Exists(later => later.EarlierCopy == job));
         return unrepeated.Count == 0 ? null : unrepeated[random.Next(unrepeated.Count)];
     }
 
@@ -133,10 +133,12 @@ internal sealed class JobTopic
                     (byte)Partitions.Of(key, position),
                     EndsBatch: index == length - 1,
                     IsLarge: plan.HasLargeJobs && random.Next(8) == 0);
+                string subject = plan.HasSubjects ? "abc"[(key is [byte only] ? only : random.Next(3)) % 3].ToString() : "a";
                 jobs.Add(new GroupJob(position, facts, kind, atMs)
                 {
+                    Subject = subject,
                     Previous = key.Length == 0 ? null : jobs.FindLast(job => job.Facts.Key == facts.Key && job.LatestDueMs == 0),
-                    EarlierCopy = plan.HasCopies && kind != JobKind.NoJob && random.Next(3) == 0 ? DrawEarlierCopy(jobs, facts.Key, random) : null,
+                    EarlierCopy = plan.HasCopies && kind != JobKind.NoJob && random.Next(3) == 0 ? DrawEarlierCopy(jobs, facts.Key, subject, random) : null,
                 });
             }
         }

@@ -12,6 +12,8 @@ internal sealed class PendingRecord(GroupRun run, RecordStream stream, string su
 {
     private int _stored;
 
+    public string Claim { get; init; } = SubjectClaim.Any;
+
     public long DueMs { get; } = run.NowMs + run.Random.NextInt64(run.Plan.DelayMaxMs);
 
     /// <summary>Stores some of the parts but not the last, as a crash may.</summary>
@@ -30,7 +32,7 @@ internal sealed class PendingRecord(GroupRun run, RecordStream stream, string su
     {
         for (int first = _stored; _stored < end; _stored++)
         {
-            run.Records.Append(stream, subject, parts[_stored], joinsBatch: _stored > first && run.Random.Next(2) == 0, run.NowMs);
+            run.Records.Append(stream, subject, parts[_stored], joinsBatch: _stored > first && run.Random.Next(2) == 0, run.NowMs, Claim);
         }
     }
 }

@@ -7,6 +7,9 @@ internal sealed class ProcessLife(JobTopic topic, long startedAtMs)
 
     public long StartedAtMs => startedAtMs;
 
+    /// <summary>Whether it was started with other subjects than its group is meant to take.</summary>
+    public bool HasTypo { get; init; }
+
     /// <summary>The runs under which it has written. A member that is dropped begins a new one.</summary>
     public HashSet<ulong> Runs { get; } = [];
 

@@ -75,6 +75,11 @@ internal static class ConsumeCommand
         Description = "The topic for jobs that keep failing. Default: dead/ followed by the group or the name.",
     };
 
+    private static readonly Option<bool> AllowRetentionLoss = new("--allow-retention-loss")
+    {
+        Description = "Let the group work on a topic whose retention can delete jobs that still wait.",
+    };
+
     public static Command Create() => new Subcommand(
         "consume", "Work on a topic's jobs, alone or in a group, with retries and dead letters.", BusConnection.Running(RunAsync))
     {
@@ -82,7 +87,7 @@ internal static class ConsumeCommand
         [
             Topic, Options.Cluster, Options.Identity, Exec, Group, Name, Concurrency, MaxDeliver, AckWait, Drain, RetryDelay,
             RetryBackoff, RetryDelayMax, MaxAckPending, DeadLetters, SubscribeOptions.Subject, SubscribeOptions.Dedupe,
-            MessageLoop.Count, SubscribeOptions.Raw, ConsumeRun.TimeoutOption, .. HostOptions.OfClient,
+            AllowRetentionLoss, MessageLoop.Count, SubscribeOptions.Raw, ConsumeRun.TimeoutOption, .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:
@@ -95,7 +100,8 @@ internal static class ConsumeCommand
             The command finds BFT_SENDER, BFT_SUBJECT, BFT_KEY, BFT_ID, BFT_REDELIVERY and BFT_DELIVERIES in its
             environment. A job can come more than once. --count counts deliveries, including those that fail.
             If the command's program is missing or not executable, `bft consume` stops, and no job counts as failed.
-            All members of a group need the same --subject, so give other subjects another group.
+            All members of a group need the same --subject, so give other subjects another group. A topic with --until-done
+            must name them: `bft topic edit jobs --until-done 'images=image/#'`.
             """,
     };
 
@@ -114,6 +120,7 @@ internal static class ConsumeCommand
             MaxAckPending = session.Get(MaxAckPending) ?? defaults.MaxAckPending,
             Subjects = SubscribeOptions.SubjectsOf(session),
             DuplicateWindow = session.Get(SubscribeOptions.Dedupe) ?? 0,
+            AllowRetentionLoss = session.Get(AllowRetentionLoss),
         };
 
         // Setting the delay makes it fixed, so the default is left unset, unless the limit is below it.

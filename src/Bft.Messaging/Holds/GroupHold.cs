@@ -167,7 +167,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
         try
         {
             await _records.SendAsync(0, records.SlotsOf(shared.Use(member => member.Replaced)), cancellationToken).ConfigureAwait(false);
-            if (_jobs.MayHaveCopies)
+            if (_jobs.MayHaveCopies && !records.HasOtherSubjects)
             {
                 TopicProgress done = shared.Use(member => CopyOf(progressOf(member)));
                 await _jobs.ReleaseAsync(done, GenerationOf(bus.Client, records.Topic, done), cancellationToken).ConfigureAwait(false);

@@ -25,7 +25,10 @@ public sealed record ConsumeOptions
     public string? DeadLetterTopic { get; init; }
 
     /// <summary>Takes only the jobs whose subjects match one of these patterns. The others count as finished.</summary>
-    /// <remarks>A group or a name keeps the patterns with which it began in a topic, and refuses a consumer with others.</remarks>
+    /// <remarks>
+    /// The others stay open until each pattern has matched a job. From then on, the group or the name refuses a consumer with
+    /// other patterns. A topic that keeps its jobs until the group is done must name the same patterns.
+    /// </remarks>
     /// <value>The default is null, which takes all jobs.</value>
     public IReadOnlyList<string>? Subjects { get; init; }
 
@@ -33,6 +36,10 @@ public sealed record ConsumeOptions
     /// <remarks>A consumer that starts reads those messages again, so the topic must still retain them. Set it in all members.</remarks>
     /// <value>From 0 to 10,000,000. The default is 0, which drops nothing.</value>
     public int DuplicateWindow { get; init; }
+
+    /// <summary>Lets a group work on a topic whose retention can delete jobs that still wait.</summary>
+    /// <value>The default is false. The topic must then keep all jobs, or name the group under <c>--until-done</c>.</value>
+    public bool AllowRetentionLoss { get; init; }
 
     /// <summary>The most jobs that this consumer runs or has claimed. After a crash, as many may be marked as redeliveries.</summary>
     /// <value>From 1 to 16,384. The default is 256.</value>

@@ -45,6 +45,7 @@ public sealed class Consumer : IAsyncDisposable
             SenderOf = streams.SenderOf,
             Retention = store.Retention,
             IsolatesSuspects = options.IsolateSuspects,
+            Subjects = options.Subjects,
         };
         ulong run = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
         _shared = new SharedMember(new QueueMember(run, store.Subject, settings, isGroup: store is GroupTopic), bus.Options.Time);
@@ -68,7 +69,7 @@ public sealed class Consumer : IAsyncDisposable
 
         _end = new Lazy<Task>(EndAsync);
         _running = Task.WhenAll(
-            Run(ending => TickAsync(new ConsumerWatch(bus, topic, options.Group, _shared), ending)),
+            Run(ending => TickAsync(new ConsumerWatch(bus, topic, options, store as GroupTopic, _shared), ending)),
             Run(_records.FollowAsync),
             Run(_records.CatchUpAsync),
             Run(_purges.SweepAsync),

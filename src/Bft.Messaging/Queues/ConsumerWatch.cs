@@ -1,21 +1,29 @@
+using Bft.Configuration;
 using Bft.Protocol.Model;
 using static System.FormattableString;
 
 namespace Bft.Messaging;
 
 /// <summary>Tells the application what holds a consumer up, at most once a minute for each cause.</summary>
-internal sealed class ConsumerWatch(MessageBus bus, Topic jobs, string? group, SharedMember shared)
+internal sealed class ConsumerWatch(MessageBus bus, Topic jobs, ConsumeOptions options, GroupTopic? records, SharedMember shared)
 {
     private const long RepeatMs = 60_000;
 
+    /// <summary>A worker that has just started may not have read as far as the jobs of each pattern.</summary>
+    private const long FirstDoubtMs = 5000;
+
+    private ClusterFile? _cluster;
+    private long _doubtAtMs = FirstDoubtMs - RepeatMs;
     private long _fullAtMs = -RepeatMs;
     private long _oversizedAtMs = -RepeatMs;
 
-    private string Names => $"the group '{PlainText.Escape(group ?? "")}' in the topic '{PlainText.Escape(jobs.Name)}'";
+    private string Names => $"the group '{PlainText.Escape(options.Group ?? "")}' in the topic '{PlainText.Escape(jobs.Name)}'";
 
-    /// <exception cref="MessagingStateException">Retention has deleted the group's progress.</exception>
+    /// <exception cref="MessagingStateException">Retention has deleted the group's progress, or the group has other subjects.</exception>
+    /// <exception cref="PolicyException">The topic's owner has given the group other subjects.</exception>
     public void Check()
     {
+        CheckSubjects();
         (bool isLost, string? paused, long? oversized) =
             shared.Use(member => (member.HasLostProgress, member.Intake.PausedSender, member.OversizedBytes));
         if (isLost)
@@ -34,8 +42,32 @@ internal sealed class ConsumerWatch(MessageBus bus, Topic jobs, string? group, S
 
         if (oversized is { } bytes && IsTime(ref _oversizedAtMs))
         {
-            bus.Report(BusNoticeKind.ProgressAtRisk, new Topic($"group/{group}"), null, Invariant(
+            bus.Report(BusNoticeKind.ProgressAtRisk, records?.Topic ?? jobs, null, Invariant(
                 $"The group's progress takes {bytes:N0} bytes, so retention may delete it. Raise retainBytes of the group's topic to {4 * bytes:N0} or more."));
+        }
+    }
+
+    private void CheckSubjects()
+    {
+        if (records is not null && !ReferenceEquals(_cluster, bus.Client.Cluster))
+        {
+            _cluster = bus.Client.Cluster;
+            if (records.NamedClaim is { } named)
+            {
+                shared.Change(member => member.Intake.Subjects.OnSettled(named));
+            }
+        }
+
+        (bool areRefused, string? doubtful) = shared.Use(member => (member.Intake.Subjects.AreRefused, member.Intake.Subjects.Doubtful));
+        if (areRefused)
+        {
+            throw records is { HasOtherSubjects: true } ? records.OtherSubjects() : SubjectClaim.Mismatch(options, jobs);
+        }
+
+        if (doubtful is not null && IsTime(ref _doubtAtMs))
+        {
+            bus.Report(BusNoticeKind.Paused, jobs, null,
+                $"No job has matched the subject '{PlainText.Escape(doubtful)}' so far. In case it is mistyped, the jobs with other subjects stay open.");
         }
     }
 

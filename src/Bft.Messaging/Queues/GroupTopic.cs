@@ -16,6 +16,7 @@ internal sealed class GroupTopic : IProgressStore
 
     private readonly BftClient _client;
     private readonly Topic _topic;
+    private readonly Topic _jobs;
     private readonly Dictionary<StreamId, Sequence> _passed = []; // bound: the topic's streams
     private readonly Lock _gate = new();
     private readonly Signal _advanced = new();
@@ -25,6 +26,7 @@ internal sealed class GroupTopic : IProgressStore
     public GroupTopic(BftClient client, Topic jobs, string group, bool isMember)
     {
         (_client, _topic) = (client, new Topic($"group/{group}"));
+        _jobs = jobs;
         Subject = SubjectOf(jobs);
 
         // Every member is trusted with the progress, so membership must be a decision and not the default.
@@ -41,14 +43,30 @@ internal sealed class GroupTopic : IProgressStore
 
     public string Subject { get; }
 
-    /// <summary>The <see cref="SubjectClaim"/> that this writer's records carry, and that those of other members must match.</summary>
-    public string Claim { get; init; } = SubjectClaim.Any;
+    /// <summary>The patterns of the member that writes here, or null for all jobs.</summary>
+    public IReadOnlyList<string>? Subjects { get; init; }
+
+    /// <summary>U1: the <see cref="SubjectClaim"/> that the owner has given the group, or null if the topic does not name it.</summary>
+    public string? NamedClaim => _client.NamedSubjectsOf(_jobs, _topic.Name) is { } named ? SubjectClaim.Of(named is [] ? null : named) : null;
+
+    /// <summary>U1: whether the topic would delete jobs that this member passes over, although its owner has not meant that.</summary>
+    public bool HasOtherSubjects => NamedClaim is { } named && named != SubjectClaim.Of(Subjects);
 
     public GroupRetention Retention { get; }
 
     public int PayloadBytesMax => Math.Min(PartBytesMax, _client.Cluster.Limits.MessageBytesMax - 256);
 
     public static string SubjectOf(Topic jobs) => Sha256.Hash(Encoding.UTF8.GetBytes(jobs.Name)).ToString()[..32];
+
+    /// <summary>Returns the error for a member that <see cref="HasOtherSubjects"/>.</summary>
+    public PolicyException OtherSubjects()
+    {
+        string named = _client.NamedSubjectsOf(_jobs, _topic.Name) is [_, ..] patterns ? $"the subjects {string.Join(", ", patterns)}" : "all subjects";
+        return new PolicyException(PlainText.Escape(
+            $"The topic '{_jobs}' deletes its jobs when {_topic} is done with them, and its owner has given that group {named}. Start the "
+            + "worker with those. The entry is wrong only if the group needs exactly the jobs that this worker takes. "
+            + _client.HowToKeepFor(_jobs, _topic.Name, Subjects ?? [])));
+    }
 
     public async Task StoreAsync(OutgoingRecord record, CancellationToken cancellationToken)
     {
@@ -58,7 +76,7 @@ internal sealed class GroupTopic : IProgressStore
         try
         {
             List<Task> certified = [];
-            foreach (Message part in record.Parts.Select(part => new Message(part) { Subject = Subject, Headers = SubjectClaim.HeadersOf(Claim) }))
+            foreach (Message part in record.Parts.Select(part => new Message(part) { Subject = Subject, Headers = SubjectClaim.HeadersOf(record.Claim) }))
             {
                 certified.Add((await _publisher.SendAsync(part, cancellationToken).ConfigureAwait(false)).Certified);
             }
@@ -157,14 +175,9 @@ internal sealed class GroupTopic : IProgressStore
         for (int index = 0; index < batch.Count; index++)
         {
             Delivery next = batch[index];
-            if (Claim != SubjectClaim.Any && next.Message.Subject == Subject
-                && SubjectClaim.In(next.Message) is not SubjectClaim.Any and var theirs && theirs != Claim)
-            {
-                throw SubjectClaim.Mismatch("group", _topic.Name["group/".Length..]);
-            }
-
             GroupMessage message = new(
-                stream, batch.Sequence.Value, next.Message.Subject ?? "", next.Message.Payload, batch.BodyLength / batch.Count);
+                stream, batch.Sequence.Value, next.Message.Subject ?? "", next.Message.Payload, batch.BodyLength / batch.Count,
+                SubjectClaim.In(next.Message));
             sink.OnMessage(message, (next.Publisher, next.MessagePosition), isLive);
         }
 

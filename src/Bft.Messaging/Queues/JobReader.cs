@@ -12,7 +12,7 @@ internal sealed class JobReader(
     /// <summary>The member reads ahead by itself, so the subscription needs less than its default.</summary>
     private const long QueueBytesMax = 4 << 20;
 
-    private readonly SubjectFilter? _subjects = SubjectsOf(consuming);
+    private readonly SubjectFilter? _subjects = consuming.Subjects is { } patterns ? new(patterns) : null;
     private DuplicateJobs? _duplicates;
     private int _duplicatesSince; // the intake's count of beginnings, when the ids were first collected
 
@@ -143,8 +143,6 @@ internal sealed class JobReader(
 
     private static JobRange RangeOf(SlotsSkipped gap, Offset from) => new(StreamKey.Of(gap.Stream), from, new Offset(gap.Floor.Value, 0));
 
-    private static SubjectFilter? SubjectsOf(ConsumeOptions options) => options.Subjects is { } patterns ? new(patterns) : null;
-
     private Offset PositionIn(StreamId stream) => shared.Use(member => member.Intake.PositionIn(StreamKey.Of(stream)));
 
     private bool IsPaused(StreamId stream) => shared.Use(member => member.Intake.IsPaused(StreamKey.Of(stream)));
@@ -173,8 +171,9 @@ internal sealed class JobReader(
             shared.Change(member => member.Intake.Parts.OnManifest(transfer, new JobId(range.Stream, range.From)));
         }
 
+        string? subject = isPart ? null : delivery.Message.Subject ?? "";
         bool? isPassed = shared.Use<bool?>(member => member.Intake.Reading != reading ? false
-            : member.Intake.TryPass(range, partition) ? true
+            : member.Intake.TryPass(range, partition, subject) ? true
             : member.Intake.HasRoom ? null : false);
         if (isPassed is false)
         {
@@ -182,14 +181,13 @@ internal sealed class JobReader(
         }
 
         // Decrypting takes long, so the lock is not held. The ids of finished jobs count too.
-        bool isWanted = _subjects?.Matches(delivery.Message.Subject ?? "") != false;
         EarlierCopy? earlier = _duplicates is null || IsPaused(delivery.Batch.Header.Id) ? null : _duplicates.Add(delivery);
         if (isPassed is true)
         {
             return true;
         }
 
-        (JobFacts Facts, ReceivedMessage? Content)? job = isWanted ? JobDecoder.Decode(bus, delivery) : null;
+        (JobFacts Facts, ReceivedMessage? Content)? job = JobDecoder.Decode(bus, delivery);
         return shared.Use(member =>
         {
             if (member.Intake.Reading != reading)

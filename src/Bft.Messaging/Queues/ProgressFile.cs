@@ -19,6 +19,7 @@ internal sealed class ProgressFile : IProgressStore
 
     // Snapshots name the records that they cover, so this process's numbers must not be taken for an earlier one's.
     private readonly StreamKey _stream = new(BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))), 0);
+    private string _claim;
     private ulong _sequence;
     private IRecordSink? _sink;
     private IDiskFile? _changes;
@@ -26,7 +27,7 @@ internal sealed class ProgressFile : IProgressStore
 
     /// <exception cref="CursorInUseException">Another consumer uses the folder.</exception>
     /// <exception cref="MessagingStateException">A file is damaged.</exception>
-    public ProgressFile(string folder, string name, Topic jobs, string claim = "")
+    public ProgressFile(string folder, string name, Topic jobs)
     {
         (_folder, Subject) = (folder, GroupTopic.SubjectOf(jobs));
         _lock = DirectoryLock.TryTake(folder) ?? throw new CursorInUseException(name, folder);
@@ -39,10 +40,7 @@ internal sealed class ProgressFile : IProgressStore
                 FileDisk.At(folder).DeleteIfPresent(ChangesName);
             }
 
-            if (SubjectClaim.In(folder) != claim)
-            {
-                SubjectClaim.Save(folder, _saved.Count == 0 ? claim : throw SubjectClaim.Mismatch("name", name));
-            }
+            _claim = SubjectClaim.In(folder);
         }
         catch
         {
@@ -116,6 +114,13 @@ internal sealed class ProgressFile : IProgressStore
         {
             (byte[] payload, byte[] hash) = (record.Parts.Single(), new byte[Digest.Length]);
             Sha256.Hash(payload).CopyTo(hash);
+            if (record.Claim != _claim)
+            {
+                // The claim comes first, because the record may finish jobs with other subjects.
+                SubjectClaim.Save(_folder, record.Claim);
+                _claim = record.Claim;
+            }
+
             if (record.IsSnapshot)
             {
                 DurableFile.Replace(_folder, SnapshotName, [hash, payload]);
@@ -176,5 +181,5 @@ internal sealed class ProgressFile : IProgressStore
     }
 
     private void PassOn(byte[] payload, bool isLive) =>
-        _sink!.OnMessage(new GroupMessage(_stream, _sequence++, Subject, payload, payload.Length + FrameHeadBytes), source: null, isLive);
+        _sink!.OnMessage(new GroupMessage(_stream, _sequence++, Subject, payload, payload.Length + FrameHeadBytes, _claim), source: null, isLive);
 }

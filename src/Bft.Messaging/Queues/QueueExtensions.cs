@@ -11,7 +11,9 @@ public static class QueueExtensions
 
     /// <summary>Opens a consumer, from which jobs can be fetched in batches.</summary>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
-    /// <exception cref="PolicyException">cluster.yaml lacks the topic of the group or of the dead letters.</exception>
+    /// <exception cref="PolicyException">
+    /// The client may not use the topic of the group or of the dead letters, or the jobs' topic could delete jobs that have not run.
+    /// </exception>
     /// <exception cref="CursorInUseException">Another consumer without a group has the same name.</exception>
     public static Task<Consumer> OpenConsumerAsync(this MessageBus bus, string topic, ConsumeOptions? options = null) =>
         OpenAsync(bus, topic, options ?? new ConsumeOptions(), awaitsHandlers: false, CancellationToken.None);
@@ -129,6 +131,20 @@ public static class QueueExtensions
         }
     }
 
+    /// <summary>Refuses a group whose topic could delete jobs that have not run. The directory must be up to date.</summary>
+    private static void RequireKeptJobs(BftClient client, Topic jobs, GroupTopic records, ConsumeOptions options)
+    {
+        if (records.HasOtherSubjects)
+        {
+            throw records.OtherSubjects();
+        }
+
+        if (!options.AllowRetentionLoss && client.WhyAtRisk(jobs, records.Topic.Name, options.Subjects) is { } risk)
+        {
+            throw new PolicyException($"{risk} If waiting jobs may be lost, pass --allow-retention-loss, or set ConsumeOptions.AllowRetentionLoss.");
+        }
+    }
+
     private static async Task<Consumer> OpenAsync(
         MessageBus bus, string topic, ConsumeOptions options, bool awaitsHandlers, CancellationToken cancellationToken)
     {
@@ -148,12 +164,16 @@ public static class QueueExtensions
             throw new ArgumentException(reason, nameof(options));
         }
 
-        string claim = SubjectClaim.Of(options.Subjects);
         IProgressStore store = options.Group is { } group
-            ? new GroupTopic(bus.Client, jobs, group, isMember: true) { Claim = claim }
-            : new ProgressFile(bus.FolderFor("consumers", jobs, options.Name), options.Name, jobs, claim);
+            ? new GroupTopic(bus.Client, jobs, group, isMember: true) { Subjects = options.Subjects }
+            : new ProgressFile(bus.FolderFor("consumers", jobs, options.Name), options.Name, jobs);
         try
         {
+            if (store is GroupTopic records)
+            {
+                RequireKeptJobs(bus.Client, jobs, records, options);
+            }
+
             return bus.Client.Cluster.MayPublish(dead, bus.Client.Identity)
                 ? new Consumer(bus, jobs, options with { DeadLetterTopic = dead.Name }, store, awaitsHandlers)
                 : throw PolicyLines.ForDeadLetters(bus.Client, dead);

@@ -1,6 +1,7 @@
 using System.Text;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
 using Bft.Storage;
 
 namespace Bft.Messaging;
@@ -8,14 +9,22 @@ namespace Bft.Messaging;
 /// <summary>Ties a consumer's progress to its subjects, because the jobs that it passes over count as finished.</summary>
 internal static class SubjectClaim
 {
-    /// <summary>The claim of an admin's record, which fits all members.</summary>
+    /// <summary>The claim of an admin, or of a member that has taken no job. It fits all members.</summary>
     public const string Any = "any";
+
+    /// <summary>Stands before the claim of a member whose subjects are not settled. See <see cref="JobSubjects"/>.</summary>
+    public const string Unsettled = "?";
+
+    /// <summary>Stands for records with different settled claims. It fits no member.</summary>
+    public const string Mixed = "mixed";
 
     private const string Name = "subjects";
 
     /// <summary>Returns an empty text for a consumer that takes all jobs.</summary>
     public static string Of(IReadOnlyList<string>? subjects) => subjects is null ? ""
         : Sha256.Hash(Encoding.UTF8.GetBytes(string.Join('\0', new SubjectFilter(subjects).SortedPatterns))).ToString()[..32];
+
+    public static bool IsSettled(string claim) => claim != Any && !claim.StartsWith(Unsettled, StringComparison.Ordinal);
 
     public static MessageHeader[]? HeadersOf(string claim) => claim is "" ? null : [new MessageHeader(Name, Encoding.UTF8.GetBytes(claim))];
 
@@ -36,7 +45,10 @@ internal static class SubjectClaim
 
     public static void Save(string folder, string claim) => DurableFile.Replace(folder, Name, [Encoding.UTF8.GetBytes(claim)]);
 
-    public static MessagingStateException Mismatch(string what, string name) => new(
-        $"The {what} '{name}' has worked on this topic with other subjects, and so may have skipped jobs that this worker wants. "
-        + $"Use those subjects, or a new {what}, which begins with the oldest job.");
+    /// <summary>Returns the error for a worker whose group, or else whose name, has other subjects.</summary>
+    public static MessagingStateException Mismatch(ConsumeOptions options, Topic jobs) => new(PlainText.Escape(options.Group is { } group
+        ? $"The group '{group}' works on '{jobs}' with other subjects, and so may have skipped jobs that this worker wants. Use those "
+            + $"subjects or a new group. Or stop its workers, and run `bft group reset {group} --topic {jobs} --from earliest`, which repeats all jobs."
+        : $"The name '{options.Name}' has worked on '{jobs}' with other subjects, and so may have skipped jobs that this worker wants. "
+            + "Use those subjects, or a new name, which begins with the oldest job."));
 }

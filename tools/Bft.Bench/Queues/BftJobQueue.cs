@@ -32,7 +32,8 @@ internal sealed class BftJobQueue(BenchCluster cluster, Publisher publisher) : I
     public async Task WorkAsync(int worker, bool areJobsUneven, Func<ReadOnlyMemory<byte>, Task> handler, CancellationToken stop)
     {
         await using MessageBus bus = cluster.Connect(BenchCluster.ReceiverName(worker)).CreateBus();
-        await bus.ConsumeAsync(BenchCluster.Topic.Name, (job, _) => handler(job.Payload), new() { Group = BenchCluster.Group }, stop);
+        ConsumeOptions options = new() { Group = BenchCluster.Group, AllowRetentionLoss = true };
+        await bus.ConsumeAsync(BenchCluster.Topic.Name, (job, _) => handler(job.Payload), options, stop);
     }
 
     public async ValueTask DisposeAsync()

@@ -5,7 +5,7 @@ namespace Bft.Sim.Groups;
 /// <summary>Promise 2: in a connected group, no job waits while a worker is idle, unless its copy or a job with its key is before it.</summary>
 /// <remarks>
 /// Handing a job over takes some trips of a record, and finding a crashed member takes a roll call. Nothing is expected
-/// while a job must run alone, or if the limits of open jobs are tiny.
+/// while subjects are mistyped, while a job must run alone, or if the limits of open jobs are tiny.
 /// </remarks>
 internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity", "no-idle-worker")
 {
@@ -24,7 +24,7 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         JobStory[] unsaved = [.. topic.Stories.Where(story => story is { SavedAtMs: null, Job.Kind: not JobKind.NoJob }
             && !(story.Job.RetriedIn < topic.Generation) && story.Job.PublishedAtMs <= NowMs)];
         ProcessLife[] processes = [.. Run.Checkers.Processes.Where(process => process.Topic == topic)];
-        bool isExcused = Array.Exists(unsaved, MustRunAlone);
+        bool isExcused = Array.Exists(unsaved, MustRunAlone) || NowMs <= Plan.TypoUntilMs;
         long sinceMs = Math.Max(topic.Generation - GroupPlan.EpochMs, processes.Select(process => process.EndedAtMs ?? process.StartedAtMs).DefaultIfEmpty().Max());
         sinceMs = Math.Max(sinceMs, processes.Min(process => process.IdleSinceMs) ?? NowMs);
 

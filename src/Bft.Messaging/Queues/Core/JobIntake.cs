@@ -39,6 +39,8 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
 
     public HeldParts Parts { get; } = new(progress, changes);
 
+    public JobSubjects Subjects { get; } = new(settings.Subjects, changes);
+
     /// <summary>Whether the host should pass on the next message.</summary>
     public bool HasRoom => _readAhead.NeedsMore || _awaited.Count > 0;
 
@@ -70,8 +72,11 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     /// <summary>Tells whether the host may leave out the rest of a stream until <see cref="Reading"/> changes.</summary>
     public bool IsPaused(StreamKey stream) => HasPausedSender && jobs.Shares.Find(stream) is { } share && _paused.Contains(share);
 
-    /// <summary>Returns true if the message is finished or its sender is paused, so that the host goes on to the next.</summary>
-    public bool TryPass(JobRange message, int partition)
+    /// <summary>Returns true if the message is finished, has another subject or a paused sender, so that the host goes on.</summary>
+    /// <param name="message">The next message of a stream.</param>
+    /// <param name="partition">Its partition.</param>
+    /// <param name="subject">Its subject, or null for a part that shares the fate of its large job.</param>
+    public bool TryPass(JobRange message, int partition, string? subject)
     {
         JobShare share = jobs.Shares.Of(message.Stream);
         if (_paused.Contains(share))
@@ -79,7 +84,15 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
             return true;
         }
 
-        if (progress.IsFinished(new JobId(message.Stream, message.From)))
+        bool isTaken = subject is null || Subjects.Takes(subject);
+        bool isFinished = progress.IsFinished(new JobId(message.Stream, message.From));
+        if (!isTaken && !isFinished && Subjects.TryLeaveOpen(message))
+        {
+            Advance(message);
+            return true;
+        }
+
+        if (!isTaken || isFinished)
         {
             OnNoJob(message, partition);
             return true;
@@ -197,6 +210,7 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     {
         Fetching++;
         Parts.Clear();
+        Subjects.Clear();
         _paused.Clear();
         _read.Clear();
         _awaited.Clear();

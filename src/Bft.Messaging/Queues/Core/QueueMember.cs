@@ -1,7 +1,7 @@
 namespace Bft.Messaging;
 
 /// <summary>The messages of one record. The host stores them in order.</summary>
-internal sealed record OutgoingRecord(IReadOnlyList<byte[]> Parts, bool IsSnapshot);
+internal sealed record OutgoingRecord(IReadOnlyList<byte[]> Parts, bool IsSnapshot, string Claim = SubjectClaim.Any);
 
 /// <summary>
 /// One member of a consumer group, as a pure state machine. It has no thread, clock or connection, so the simulator runs
@@ -29,6 +29,7 @@ internal sealed class QueueMember : IProgressListener
     private readonly JobAssigner _assigner;
     private readonly ClaimReview _claims;
     private MemberState _recorded = new();
+    private string? _recordedClaim;
     private long _recordedAtMs;
     private long _stored;
     private long _storedAtMs;
@@ -142,9 +143,10 @@ internal sealed class QueueMember : IProgressListener
 
         if (_isGroup && string.Equals(message.Subject, _subject, StringComparison.Ordinal))
         {
-            OnMemberRecord(message.Stream, entry, isLive);
+            OnMemberRecord(message, entry, isLive);
         }
 
+        ReviewSubjects();
         _needsReview = true;
         return !entry.IsMalformed;
     }
@@ -195,6 +197,7 @@ internal sealed class QueueMember : IProgressListener
     public void OnHistoryRead(bool hasJobs)
     {
         _log.OnHistoryRead();
+        ReviewSubjects();
         if (!hasJobs && !_log.IsWhole(_subject))
         {
             _log.Vouch(_subject);
@@ -211,12 +214,13 @@ internal sealed class QueueMember : IProgressListener
     }
 
     /// <summary>Begins the next delivery, or returns null.</summary>
-    public JobDelivery? TryTake() => _isWhole && (_members.HasLease || !_isGroup) ? Dispatcher.TryTake(_stored) : null;
+    public JobDelivery? TryTake() =>
+        _isWhole && !Intake.Subjects.AreRefused && (_members.HasLease || !_isGroup) ? Dispatcher.TryTake(_stored) : null;
 
     /// <summary>Returns the record to store next, or null. The host calls <see cref="OnStored"/> when it is durable.</summary>
     public OutgoingRecord? TryTakeRecord()
     {
-        if (!_log.HasHistory || HasLostProgress || _stored < _members.Written || !_members.MayWrite)
+        if (!_log.HasHistory || HasLostProgress || Intake.Subjects.AreRefused || _stored < _members.Written || !_members.MayWrite)
         {
             return null;
         }
@@ -303,11 +307,15 @@ internal sealed class QueueMember : IProgressListener
 
     private bool CanAnswer(string subject) => _log.Knows(subject) && _log.IsWhole(subject);
 
-    private void OnMemberRecord(StreamKey from, LogEntry entry, bool isLive)
+    private void OnMemberRecord(GroupMessage message, LogEntry entry, bool isLive)
     {
         if (entry.Record is { } record)
         {
-            _members.OnRecord(from, record.Member, isLive);
+            _members.OnRecord(message.Stream, record.Member, isLive);
+            if (isLive && !record.Member.IsLeaving)
+            {
+                Intake.Subjects.OnLiveMember(message.Claim);
+            }
         }
 
         if (_jobs.Run != _members.Run)
@@ -316,9 +324,18 @@ internal sealed class QueueMember : IProgressListener
         }
     }
 
+    /// <summary>A later record of the history may be a reset, so a claim counts only when all of it is read.</summary>
+    private void ReviewSubjects()
+    {
+        if (_log.HasHistory && _log.ClaimIn(_subject) is { } claim)
+        {
+            Intake.Subjects.OnSettled(claim);
+        }
+    }
+
     private void Review()
     {
-        if (!_log.HasHistory)
+        if (!_log.HasHistory || Intake.Subjects.AreRefused)
         {
             return;
         }
@@ -365,7 +382,7 @@ internal sealed class QueueMember : IProgressListener
 #if PLANTED
         claims += Crypto.Planted.Is("group-idle-heartbeats") ? 1 : 0;
 #endif
-        return _members.HasNews || _members.WantsRollCall
+        return _members.HasNews || _members.WantsRollCall || _recordedClaim != Intake.Subjects.Claim
             || (claims > 0 && _clock.NowMs - _recordedAtMs >= Membership.HeartbeatMs)
             || (_claims.IsWorkElsewhere && Math.Max(Capacity, claims) != Math.Max(_recorded.Capacity, claims))
             || (!_members.HasLease && _jobs.Ready.Count > 0 && _clock.NowMs - _recordedAtMs >= Membership.HeartbeatMs);
@@ -391,6 +408,7 @@ internal sealed class QueueMember : IProgressListener
         changes = Crypto.Planted.Is("group-stop-forgets-acks") && isLeaving ? changes with { Finished = [], Unhandled = [] } : changes;
 #endif
         ProgressRecord record = isSnapshot ? _log.Snapshot(_recorded) : new ProgressRecord(_recorded, [changes]);
-        return new OutgoingRecord(RecordCodec.Encode(record, _settings.PayloadBytesMax), isSnapshot);
+        _recordedClaim = Intake.Subjects.Claim;
+        return new OutgoingRecord(RecordCodec.Encode(record, _settings.PayloadBytesMax), isSnapshot, _recordedClaim);
     }
 }

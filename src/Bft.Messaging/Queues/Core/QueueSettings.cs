@@ -35,5 +35,8 @@ internal sealed record QueueSettings(int MaxAckPending, int MaxDeliver, long? Ac
     /// <inheritdoc cref="ConsumeOptions.IsolateSuspects"/>
     public bool IsolatesSuspects { get; init; } = true;
 
+    /// <inheritdoc cref="ConsumeOptions.Subjects"/>
+    public IReadOnlyList<string>? Subjects { get; init; }
+
     public long ShareBytes => CacheBytesMax / 3;
 }

@@ -6,7 +6,9 @@ namespace Bft.Messaging;
 /// <param name="Subject">Its subject, which names the topic whose jobs the writer works on.</param>
 /// <param name="Payload">A record of version 1, or a part of one of version 2.</param>
 /// <param name="Bytes">What it counts towards the topic's retention.</param>
-internal readonly record struct GroupMessage(StreamKey Stream, ulong Sequence, string Subject, ReadOnlyMemory<byte> Payload, int Bytes);
+/// <param name="Claim">Its writer's <see cref="SubjectClaim"/>.</param>
+internal readonly record struct GroupMessage(
+    StreamKey Stream, ulong Sequence, string Subject, ReadOnlyMemory<byte> Payload, int Bytes, string Claim = SubjectClaim.Any);
 
 /// <summary>What a message turned out to be. For a part of an unfinished record, nothing is set.</summary>
 internal readonly record struct LogEntry(ProgressRecord? Record = null, GroupRecord? Version1 = null, bool IsMalformed = false);
@@ -44,6 +46,10 @@ internal sealed class GroupLog
     /// <summary>Tells whether nothing that the group has recorded about a topic can be missing.</summary>
     public bool IsWhole(string subject) => CoversGaps(_topics.GetValueOrDefault(subject)?.Covered);
 
+    /// <summary>Returns the settled <see cref="SubjectClaim"/> of the records about a topic since its last reset, or null.</summary>
+    public string? ClaimIn(string subject) =>
+        _topics.GetValueOrDefault(subject) is { } topic && topic.ClaimGeneration == topic.Progress.Generation ? topic.Claim : null;
+
     /// <summary>Declares that the progress in a topic is whole as it is now. The next snapshot tells the others.</summary>
     public void Vouch(string subject) => Raise(EntryOf(subject).Covered, _floors);
 
@@ -59,7 +65,9 @@ internal sealed class GroupLog
     public void Reset(string subject, long nowMs, bool hasJobs, params IReadOnlyList<JobRange> finished)
     {
         TopicProgress progress = ProgressOf(subject);
-        JobRange[] unhandled = [.. finished.SelectMany(progress.UnhandledIn)];
+
+        // The jobs of other subjects are finished like handled ones, and the next workers may take those subjects.
+        JobRange[] unhandled = [.. ClaimIn(subject) is null or "" ? finished.SelectMany(progress.UnhandledIn) : finished];
 #if PLANTED
         unhandled = Crypto.Planted.Is("group-reset-counts-as-handled") ? [] : unhandled;
 #endif
@@ -180,6 +188,7 @@ internal sealed class GroupLog
         Entry topic = EntryOf(message.Subject);
         topic.MergeVersion1(message.Stream, record);
         topic.HasVersion1 = true;
+        topic.OnClaim(message.Claim, generation: 0);
         if (HasHistory)
         {
             Vouch(message.Subject);
@@ -193,6 +202,11 @@ internal sealed class GroupLog
         foreach (ProgressSection section in record.Sections)
         {
             ProgressOf(section.Subject).Merge(section);
+            if (section.Subject == message.Subject)
+            {
+                EntryOf(section.Subject).OnClaim(message.Claim, section.Generation);
+            }
+
             if (section.Version1 is { } old)
             {
                 EntryOf(section.Subject).MergeVersion1(from: null, old);
@@ -219,9 +233,22 @@ internal sealed class GroupLog
         /// <summary>What is covered for this topic although it may not be for all.</summary>
         public Dictionary<StreamKey, ulong> Covered { get; } = []; // bound: the streams of the group's topic
 
+        public string? Claim { get; private set; }
+
+        public long ClaimGeneration { get; private set; } = -1;
+
         public bool HasVersion1 { get; set; }
 
         public Version1Progress? Version1 { get; set; }
+
+        public void OnClaim(string claim, long generation)
+        {
+            if (SubjectClaim.IsSettled(claim) && generation >= ClaimGeneration)
+            {
+                Claim = generation > ClaimGeneration || claim == Claim ? claim : SubjectClaim.Mixed;
+                ClaimGeneration = generation;
+            }
+        }
 
         public void MergeVersion1(StreamKey? from, GroupRecord record) => (Version1 ??= new Version1Progress(Progress)).Merge(from, record);
     }

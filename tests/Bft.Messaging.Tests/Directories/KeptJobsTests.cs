@@ -1,0 +1,69 @@
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Protocol.Model;
+
+namespace Bft.Messaging.Tests;
+
+/// <summary>A group works only on a topic that deletes no job before it has run.</summary>
+public sealed class KeptJobsTests : DirectoryTest
+{
+    private static ConsumeOptions Images => Mill with { Subjects = ["image/#"] };
+
+    [Fact]
+    public async Task A_group_starts_under_a_retention_only_if_it_is_named_or_accepts_the_loss()
+    {
+        MessageBus ann = Start("ann");
+        await PublishAsync(ann, "job");
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Jobs, ["*"], ["*"]) { RetainAge = TimeSpan.FromDays(1) }));
+
+        string refusal = (await Assert.ThrowsAsync<PolicyException>(() => ann.OpenConsumerAsync(Jobs, Mill))).Message;
+
+        Assert.Contains($"`bft topic edit {Jobs} --until-done group/mill@acme`", refusal, StringComparison.Ordinal);
+        Assert.Contains("AllowRetentionLoss", refusal, StringComparison.Ordinal);
+        await (await ann.OpenConsumerAsync(Jobs, Mill with { AllowRetentionLoss = true })).DisposeAsync();
+        await KeepAsync("group/mill@acme");
+        await using Consumer consumer = await ann.OpenConsumerAsync(Jobs, Mill);
+        await TakeAsync(consumer, "job");
+    }
+
+    [Fact]
+    public async Task U1_a_named_group_works_only_with_the_subjects_that_the_owner_has_given_it()
+    {
+        await KeepAsync("mill");
+        MessageBus ann = Start("ann");
+        await PublishAsync(ann, "picture", new() { Subject = "image/png" });
+        string refusal = (await Assert.ThrowsAsync<PolicyException>(() => ann.OpenConsumerAsync(Jobs, Images))).Message;
+        Assert.Contains("--until-done 'group/mill@acme=image/#'`", refusal, StringComparison.Ordinal);
+
+        await KeepAsync("group/mill@acme=image/#");
+
+        await Assert.ThrowsAsync<PolicyException>(() => ann.OpenConsumerAsync(Jobs, Mill));
+        await Assert.ThrowsAsync<PolicyException>(() => ann.OpenConsumerAsync(Jobs, Mill with { Subjects = ["images/#"] }));
+        await using Consumer consumer = await ann.OpenConsumerAsync(Jobs, Images);
+        await TakeAsync(consumer, "picture");
+    }
+
+    [Fact]
+    public async Task U1_a_running_worker_stops_and_releases_nothing_when_its_group_is_named_without_its_subjects()
+    {
+        MessageBus ann = Start("ann");
+        await PublishAsync(ann, "letter", new() { Subject = "mail" });
+        await PublishAsync(ann, "picture", new() { Subject = "image/png" });
+        await using (Consumer consumer = await ann.OpenConsumerAsync(Jobs, Images))
+        {
+            await (await TakeAsync(consumer, "picture")).AckAsync(Limit);
+
+            await KeepAsync("mill");
+
+            await Assert.ThrowsAsync<PolicyException>(() => consumer.FetchAsync(1, Limit));
+        }
+
+        Assert.Equal(2, (await ann.Client.GetHoldsAsync(new Topic(Jobs), Limit))[0].Messages);
+    }
+
+    private Task KeepAsync(string consumer) => ChangeAsync(edit =>
+    {
+        edit.SetTopic(edit.FindTopic(Jobs) ?? new DirectoryTopic(Jobs, ["*"], ["*"]));
+        edit.KeepUntilDone(Jobs, [consumer]);
+    });
+}
