@@ -8,8 +8,16 @@ namespace Bft.Hosting;
 /// <summary>Reads cluster.yaml and the key, so that a wrong setting stops the application at its start.</summary>
 internal sealed class BftOptionsValidator : IValidateOptions<BftOptions>
 {
-    public ValidateOptionsResult Validate(string? name, BftOptions options) =>
-        WhyIllegal(options) is { } reason ? ValidateOptionsResult.Fail(reason) : ValidateOptionsResult.Success;
+    public ValidateOptionsResult Validate(string? name, BftOptions options)
+    {
+        if (WhyIllegal(options) is not { } reason)
+        {
+            return ValidateOptionsResult.Success;
+        }
+
+        ProcessExit.OnFailure();
+        return ValidateOptionsResult.Fail(reason);
+    }
 
     private static string? WhyIllegal(BftOptions options)
     {

@@ -45,7 +45,7 @@ internal sealed class HostedConsumer(
         catch (Exception error) when (error is not OperationCanceledException)
         {
             // The host stops no service after a failed start, and a consumer that is not stopped counts as crashed.
-            FailProcess();
+            ProcessExit.OnFailure();
             await Task.WhenAll(services.GetServices<IHostedService>().OfType<HostedConsumer>().Select(one => one.EndAsync(cancellationToken)))
                 .ConfigureAwait(false);
             throw;
@@ -96,16 +96,13 @@ internal sealed class HostedConsumer(
         {
             // This is the clean stop.
         }
-        catch (Exception error) when (!_stopping.IsCancellationRequested || error is ReplyTimeoutException)
+        catch (Exception error)
         {
             _failure = ExceptionDispatchInfo.Capture(error);
-            FailProcess();
+            ProcessExit.OnFailure();
             throw;
         }
     }
-
-    /// <summary>Many programs catch what the host throws, log it, and would then exit with 0.</summary>
-    private static void FailProcess() => Environment.ExitCode = Environment.ExitCode == 0 ? 1 : Environment.ExitCode;
 
     private async Task EndAsync(CancellationToken cancellationToken)
     {
@@ -114,6 +111,7 @@ internal sealed class HostedConsumer(
         if (!_consuming.IsCompleted)
         {
             _logger.NotStopped(topic);
+            ProcessExit.OnFailure();
         }
     }
 

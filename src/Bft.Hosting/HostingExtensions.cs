@@ -22,6 +22,7 @@ public static class HostingExtensions
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<BftOptions>, BftOptionsValidator>());
         services.TryAddSingleton(provider =>
         {
+            ProcessExit.Watch();
             ILogger logger = provider.GetService<ILogger<BftClient>>() ?? NullLogger<BftClient>.Instance;
             return BftClient.Connect(OptionsIn(provider).ToClientOptions() with { OnNotice = logger.Notice });
         });
@@ -43,7 +44,7 @@ public static class HostingExtensions
     /// <summary>Runs a consumer for as long as the host runs. If the consumer cannot continue, the host stops.</summary>
     /// <remarks>
     /// The host does not start if the handler cannot be constructed or cluster.yaml lacks a policy. After that or a later
-    /// failure of the consumer, the host throws, and <see cref="Environment.ExitCode"/> is 1.
+    /// failure of the consumer, the host throws, and the process exits with 1, whether or not the program catches that.
     /// <see cref="ConsumeOptions.StopAfter"/> ends only the consumer, because the host may run other services.
     /// </remarks>
     /// <exception cref="ArgumentException">An option is invalid.</exception>

@@ -91,6 +91,7 @@ public sealed class HostingTests : ClusterTest
         await host.StopAsync(shutdown.Token);
 
         Assert.Contains("jobs did not stop", await recorder.LineAsync("24 ", Limit), StringComparison.Ordinal);
+        Assert.Equal(1, Environment.ExitCode);
         release.SetResult();
     }
 
@@ -223,6 +224,7 @@ public sealed class HostingTests : ClusterTest
         using IHost host = Build(keyFile, _ => { });
 
         Assert.Contains(expected, (await Assert.ThrowsAsync<OptionsValidationException>(() => host.StartAsync(Limit))).Message, StringComparison.Ordinal);
+        Assert.Equal(1, Environment.ExitCode);
     }
 
     private IHost Build(string keyFile, Action<IServiceCollection> add)
