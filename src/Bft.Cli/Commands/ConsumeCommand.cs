@@ -98,7 +98,8 @@ internal static class ConsumeCommand
               bft subscribe dead/mill --json
 
             The command finds BFT_SENDER, BFT_SUBJECT, BFT_KEY, BFT_ID, BFT_REDELIVERY and BFT_DELIVERIES in its
-            environment. A job can come more than once. --count counts deliveries, including those that fail.
+            environment. A job can come more than once. --count counts deliveries, including those that fail, and
+            the exit code is 17 if a job has failed in its last delivery.
             If the command's program is missing or not executable, `bft consume` stops, and no job counts as failed.
             All members of a group need the same --subject, so give other subjects another group. A topic with --until-done
             must name them: `bft topic edit jobs --until-done 'images=image/#'`.

@@ -2,6 +2,7 @@ using System.CommandLine;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
 using Bft.Cli.Messaging;
+using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
@@ -46,15 +47,17 @@ internal static class ReplyCommand
             BFT_REDELIVERY in its environment. If it exits with another code than 0, the requester is told that it
             failed. A crash or a signal before the answer is certified makes the next run handle the request again.
             If the command's program is missing or not executable, `bft reply` stops and answers nothing.
+            With --count, the exit code is 17 if a request has failed or could not be answered.
             """,
     };
 
-    private static Task RunAsync(Session session, Connection connection, MessageBus bus)
+    private static async Task RunAsync(Session session, Connection connection, MessageBus bus)
     {
         string? topic = session.Get(Topic) is { } name ? connection.ReadableTopic(name).Name : null;
         ExecCheck.AtStart(session.Get(Exec));
         ReadOptions options = new() { Subjects = SubscribeOptions.SubjectsOf(session) };
-        return MessageLoop.RunAsync(session, connection, onlyPrints: false, token => bus.ServeAsync(topic, options, token), async request =>
+        long failed = 0;
+        await MessageLoop.RunAsync(session, connection, onlyPrints: false, token => bus.ServeAsync(topic, options, token), async request =>
         {
             HandlerResult result = request.Error is { } error ? new([], error.Description) : await Handler.RunAsync(
                 session.Get(Exec), request, session.Get(ExecTimeout) ?? ExecTimeoutDefault,
@@ -62,6 +65,11 @@ internal static class ReplyCommand
             await (result.Failure is { } failure
                 ? request.ReplyWithFailureAsync(failure, session.Interrupted)
                 : request.ReplyAsync(new Message(result.Output), session.Interrupted));
+            if (result.Failure is not null || request.IsUnanswerable)
+            {
+                failed++;
+            }
+
             if (request.IsUnanswerable)
             {
                 return; // The bus has printed the reason.
@@ -75,6 +83,7 @@ internal static class ReplyCommand
                 fields.WriteBoolean("failed", result.Failure is not null);
             });
         });
+        CommandException.ThrowIf(failed > 0, $"{Counted.Of(failed, "request", "requests")} failed.", ExitCode.WorkFailed);
     }
 
     private static async Task<HandlerResult> ReadAnswerAsync(Stream output, int bytesMax, CancellationToken cancellationToken) =>

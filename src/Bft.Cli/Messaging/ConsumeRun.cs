@@ -11,6 +11,7 @@ namespace Bft.Cli.Messaging;
 internal sealed class ConsumeRun(Session session, ConsumeOptions options, string? exec, TimeSpan drain, MessagePrinter printer)
 {
     private readonly Lock _reporting = new();
+    private readonly HashSet<MessagePosition> _failed = []; // under _reporting; bound: --count, and the dead letters meanwhile
     private long _acknowledged;
     private int _busy;
 
@@ -43,6 +44,7 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
         await patience.ExplainingAsync(
             bus.ConsumeAsync(topic.Name, (job, _) => WorkAsync(job, patience, ended), consuming, ended.Token),
             () => $"Acknowledged {Counted.Messages(_acknowledged)} so far.");
+        CommandException.ThrowIf(_failed.Count > 0, $"{Counted.Jobs(_failed.Count)} failed.", ExitCode.WorkFailed);
     }
 
     private async Task WorkAsync(Job job, Patience patience, CancellationTokenSource ended)
@@ -131,6 +133,16 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
     {
         lock (_reporting)
         {
+            // A job that succeeds in a later delivery has not failed.
+            if (reason is null)
+            {
+                _failed.Remove(job);
+            }
+            else if (session.Has(MessageLoop.Count))
+            {
+                _failed.Add(job);
+            }
+
             if (reason is not null)
             {
                 session.Note($"{sentence} {reason}");

@@ -13,7 +13,8 @@ public sealed class GroupTests
         await File.AppendAllTextAsync(cluster.Yaml, "  group/mill: {publish: [client], read: ['*']}\n");
         await cluster.StartAsync(0, 1, 2, 3);
         await cluster.OkAsync("publish", "jobs", "--lines", cluster.Write("jobs", "good\nbad \u001b[2J\nworse\n"u8));
-        await cluster.OkAsync("consume", "jobs", "--group", "mill", "--max-deliver", "1", "--count", "3", "--exec", "grep -q good");
+        BftResult worked = await cluster.RunAsync("consume", "jobs", "--group", "mill", "--max-deliver", "1", "--count", "3", "--exec", "grep -q good");
+        Assert.Equal(17, worked.ExitCode);
 
         JsonElement[] letters = await EventsAsync(cluster, "dead", "list", "mill");
         string[] ids = [.. letters.OrderBy(one => one.GetProperty("position").GetInt32()).Select(one => one.GetProperty("id").GetString()!)];

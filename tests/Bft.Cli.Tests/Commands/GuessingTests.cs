@@ -71,11 +71,11 @@ public sealed class GuessingTests(RunningCluster running) : IClassFixture<Runnin
         await Cluster.OkAsync("publish", "work", "good", "--subject", "image", "--id", "row-1");
         await Cluster.OkAsync("publish", "work", "bad", "--subject", "image", "--id", "row-2");
 
-        BftResult worked = await Cluster.OkAsync(
+        BftResult worked = await Cluster.RunAsync(
             "consume", "work", "--group", "mill", "--subject", "image", "--dedupe", "10", "--count", "2", "--retry-delay", "1h", "--exec", "grep good");
         BftResult mistyped = await Cluster.OkAsync("subscribe", "wrok", "--until-end");
 
-        Assert.Equal("good\n", worked.Output);
+        Assert.Equal((17, "good\n"), (worked.ExitCode, worked.Output));
         Assert.Matches("job [0-9a-f]{8}:4:0 from client with the id 'row-2' failed", worked.Error);
         Assert.Contains("'wrok' does not exist yet. Its first message creates it. Did you mean 'work'?", mistyped.Error, StringComparison.Ordinal);
         Assert.Equal("mill", Assert.Single((await Cluster.OkAsync("group", "list", "--json")).Events).GetProperty("name").GetString());
@@ -115,9 +115,10 @@ public sealed class GuessingTests(RunningCluster running) : IClassFixture<Runnin
         await fresh.OkAsync("publish", "jobs", "bad");
         await fresh.OkAsync("group", "add", "mill@default", "--members", "client");
 
-        BftResult worked = await fresh.OkAsync(
+        BftResult worked = await fresh.RunAsync(
             "consume", "jobs", "--group", "mill", "--count", "1", "--max-deliver", "1", "--exec", "false", "--data", fresh["unused"]);
 
+        Assert.Equal(17, worked.ExitCode);
         Assert.Contains("moved to dead/mill@default.", worked.Error, StringComparison.Ordinal);
         Assert.Equal("bad", (await fresh.OkAsync("subscribe", "dead/mill@default", "--count", "1", "--raw")).Output);
     }

@@ -55,6 +55,6 @@ public sealed class MailTests
         Assert.Equal(10, failed.ExitCode);
         Assert.Contains("exited with code 1", failed.Error, StringComparison.Ordinal);
         Assert.Equal("alice: $(PING)", answered.Output);
-        Assert.Equal(0, (await serving).ExitCode);
+        Assert.Equal(17, (await serving).ExitCode);
     }
 }

@@ -21,7 +21,8 @@ public sealed class PatternTests(RunningCluster running)
             "--exec", "read job; echo \"$job $BFT_DELIVERIES\"; case $job$BFT_DELIVERIES in bad*) exit 3;; slow1) sleep 100;; esac");
         BftResult dead = await _cluster.RunAsync("subscribe", "dead/consume", "-n", "1", "--raw", "-t", "60");
 
-        Assert.Equal(["acked", "acked", "dead", "failed", "failed", "failed"], worked.Events.Select(one => one.GetProperty("event").GetString()).Order());
+        Assert.Equal(
+            ["acked", "acked", "dead", "error", "failed", "failed", "failed"], worked.Events.Select(one => one.GetProperty("event").GetString()).Order());
         Assert.Contains("slow 2", worked.Error, StringComparison.Ordinal);
         Assert.Equal("bad\n", dead.Output);
         Assert.Equal(20, (await _cluster.RunAsync("consume", "jobs", "-t", "3")).ExitCode);
@@ -35,9 +36,10 @@ public sealed class PatternTests(RunningCluster running)
     {
         await _cluster.OkAsync("publish", name, "job");
 
-        BftResult worked = await _cluster.OkAsync(["consume", name, "--json", "-n", "2", "-t", "60", "--exec", "exit 127", .. options.Split(' ')]);
+        BftResult worked = await _cluster.RunAsync(["consume", name, "--json", "-n", "2", "-t", "60", "--exec", "exit 127", .. options.Split(' ')]);
 
-        Assert.Equal([first, second], worked.Events.Select(one => one.GetProperty("retrySeconds").GetDouble()));
+        Assert.Equal(17, worked.ExitCode);
+        Assert.Equal([first, second], worked.Events.SkipLast(1).Select(one => one.GetProperty("retrySeconds").GetDouble()));
     }
 
     [Fact]
