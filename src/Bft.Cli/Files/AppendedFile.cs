@@ -36,6 +36,8 @@ internal sealed class AppendedFile : IRecordOutput
 
     public bool IsTerminal => _file.IsTerminal;
 
+    public bool IsCommitted => true;
+
     /// <summary>Ends the wait for a pipe's reader.</summary>
     public CancellationToken Stop { get; init; }
 

@@ -6,6 +6,9 @@ internal interface IRecordOutput : IDisposable
     /// <summary>Whether a person's terminal shows what is written.</summary>
     bool IsTerminal { get; }
 
+    /// <summary>Whether a message counts as read once it is written here.</summary>
+    bool IsCommitted => false;
+
     /// <summary>Writes one or more whole records.</summary>
     /// <exception cref="CommandException">The write failed. The message names the file and the cause.</exception>
     void Write(ReadOnlySpan<byte> records);

@@ -10,10 +10,10 @@ internal static class Contents
     private const int PieceBytes = 1 << 20;
 
     /// <summary>Each piece is valid until the next one is asked for.</summary>
-    public static IEnumerable<ReadOnlyMemory<byte>> PiecesOf(ReceivedMessage message)
+    public static IEnumerable<ReadOnlyMemory<byte>> PiecesOf(ReceivedMessage message, int pieceBytes = PieceBytes)
     {
         using Stream content = message.OpenRead();
-        byte[] buffer = new byte[PieceBytes];
+        byte[] buffer = new byte[pieceBytes];
         while (content.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false) is > 0 and int count)
         {
             yield return buffer.AsMemory(0, count);

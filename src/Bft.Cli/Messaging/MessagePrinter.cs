@@ -30,7 +30,17 @@ internal sealed class MessagePrinter(MessageFormat format, bool isDurable, Cance
     /// <param name="message">The message.</param>
     public void Print(string kind, ReceivedMessage message)
     {
-        if (format == MessageFormat.Raw && message.Error is { } error)
+        bool needsContent = _output.IsCommitted && message is { IsLarge: true, Error: null };
+        if (needsContent)
+        {
+            LargeOutput.RequireRoom(_output, format, message);
+        }
+
+        if (needsContent && format == MessageFormat.Json)
+        {
+            LargeOutput.WriteJson(_output, Json(kind, message), message);
+        }
+        else if (format == MessageFormat.Raw && message.Error is { } error)
         {
             Session.Warn($"Left out a message from {SenderOf(message)}. {error.Description}");
         }

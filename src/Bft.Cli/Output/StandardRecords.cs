@@ -14,6 +14,8 @@ internal sealed class StandardRecords(bool isDurable, CancellationToken stop = d
 
     public bool IsTerminal => !Console.IsOutputRedirected;
 
+    public bool IsCommitted => isDurable;
+
     /// <exception cref="ClosedOutputException">Nobody reads any more.</exception>
     public void Write(ReadOnlySpan<byte> records)
     {

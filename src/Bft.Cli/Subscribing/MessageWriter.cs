@@ -117,6 +117,12 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
             case MessageFormat.Raw:
                 _pending.Write(payload.Span);
                 break;
+            case MessageFormat.Json when output.IsCommitted && decoded is { IsLarge: true, Error: null }:
+                WriteJson(delivery, decoded);
+                byte[] line = _pending.ToArray();
+                _pending.SetLength(0);
+                LargeOutput.WriteJson(output, line, decoded);
+                break;
             case MessageFormat.Json:
                 WriteJson(delivery, decoded);
                 break;
@@ -157,9 +163,14 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
         }
     }
 
-    /// <summary>Only raw output gets the content, but the count of bytes and the digest include it in every format.</summary>
+    /// <summary>Writes the content if the output is raw. The count of bytes and the digest include it in every format.</summary>
     private void WriteLarge(ReceivedMessage message)
     {
+        if (output.IsCommitted)
+        {
+            LargeOutput.RequireRoom(output, format, message);
+        }
+
         WritePending();
         Bytes += message.Length;
         IEnumerable<ReadOnlyMemory<byte>> pieces = Contents.PiecesOf(message).Select(piece =>

@@ -21,4 +21,22 @@ public sealed class UnfinishedWorkTests(RunningCluster running)
         Assert.Equal((17, 0), (failed.ExitCode, mended.ExitCode));
         Assert.Contains("1 job failed.", failed.Error, StringComparison.Ordinal);
     }
+
+    [Theory]
+    [InlineData("whole-job", "consume whole-job --max-deliver 1")]
+    [InlineData("whole-message", "subscribe whole-message --cursor c")]
+    [InlineData("inbox/client", "inbox --subject whole")]
+    public async Task A_large_message_counts_as_read_only_when_all_of_it_is_written(string topic, string command)
+    {
+        byte[] content = RandomNumberGenerator.GetBytes(2_500_000);
+        Assert.Equal(0, (await _cluster.RunAsync(content, "publish", topic, "--chunked", "--subject", "whole")).ExitCode);
+        string[] read = [.. command.Split(' '), "--count", "1", "--timeout", "60"];
+
+        BftResult text = await _cluster.RunAsync(read);
+        BftResult json = await _cluster.OkAsync([.. read, "--json"]);
+
+        Assert.Equal((10, ""), (text.ExitCode, text.Output));
+        Assert.Contains("It stays unread.", text.Error, StringComparison.Ordinal);
+        Assert.Equal(SHA256.HashData(content), SHA256.HashData(json.Events[0].GetProperty("payloadBase64").GetBytesFromBase64()));
+    }
 }

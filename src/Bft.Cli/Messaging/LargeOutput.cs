@@ -1,0 +1,40 @@
+using System.Buffers.Text;
+using Bft.Cli.Files;
+using Bft.Cli.Output;
+using Bft.Cli.Subscribing;
+using Bft.Messaging;
+
+namespace Bft.Cli.Messaging;
+
+/// <summary>Writes a large message that counts as read afterwards. A line that only names it would lose its content.</summary>
+internal static class LargeOutput
+{
+    /// <summary>A multiple of three, so that only the last piece has padding.</summary>
+    private const int PieceBytes = 3 << 18;
+
+    /// <exception cref="CommandException">The output cannot take the content in this format.</exception>
+    public static void RequireRoom(IRecordOutput output, MessageFormat format, ReceivedMessage message) => CommandException.ThrowIf(
+        output.IsTerminal || format == MessageFormat.Text,
+        $"the next message, from {MessagePrinter.SenderOf(message)}, has {Counted.Bytes(message.Length)}, which is too large to show. "
+        + "It stays unread. Write it to a file or a pipe with --raw or --json.",
+        ExitCode.Invalid);
+
+    /// <summary>Writes a message's line of JSON, with the content as its last field.</summary>
+    public static void WriteJson(IRecordOutput output, ReadOnlySpan<byte> line, ReceivedMessage message)
+    {
+        byte[] end = [.. "\"}\n"u8];
+        byte[] start = [.. line[..^"}\n".Length], .. ",\"payloadBase64\":\""u8];
+        long length = start.Length + ((message.Length + 2) / 3 * 4) + end.Length;
+        output.WritePieces(Base64Of(message).Prepend(start).Append(end), length);
+    }
+
+    private static IEnumerable<ReadOnlyMemory<byte>> Base64Of(ReceivedMessage message)
+    {
+        byte[] text = new byte[Base64.GetMaxEncodedToUtf8Length(PieceBytes)];
+        foreach (ReadOnlyMemory<byte> piece in Contents.PiecesOf(message, PieceBytes))
+        {
+            Base64.EncodeToUtf8(piece.Span, text, out _, out int written);
+            yield return text.AsMemory(0, written);
+        }
+    }
+}
