@@ -18,6 +18,9 @@ public sealed record WitnessReached(WitnessIndex Witness) : ClientNotice;
 /// <param name="IsReached">Whether the subscription still has another call open at this witness.</param>
 public sealed record WitnessLost(WitnessIndex Witness, string Reason, bool IsReached = false) : ClientNotice;
 
+/// <summary>A witness cannot read a record that it stores. A <see cref="WitnessLost"/> with the same reason follows.</summary>
+public sealed record RecordUnreadable(WitnessIndex Witness, Topic Topic, string Reason) : ClientNotice;
+
 /// <summary>
 /// A witness showed a TLS key that cluster.yaml does not pin. It has a new key, or the connection is intercepted.
 /// </summary>

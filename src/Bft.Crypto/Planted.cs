@@ -24,6 +24,7 @@ public static class Planted
         new("ack-before-flush", "acks are signed when their commit is sealed, not when it is durable"),
         new("ack-table-in-memory", "acks are not restored from the journal"),
         new("skip-bad-record", "recovery takes a damaged commit for the end, or for a whole one, and goes on"),
+        new("damaged-tip-left-out", "a witness calls its list of tips complete without a tip that it cannot read"),
         new("flush-error-ignored", "a flush that failed counts as done"),
         new("epoch-unsigned", "an ack's signature does not cover its epoch, and any epoch is taken"),
         new("topic-unsigned", "a stream's id covers neither topic nor cluster"),

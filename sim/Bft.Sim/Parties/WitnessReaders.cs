@@ -48,6 +48,11 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
 
         state.Topic = start.Topic;
         state.Feed = new SubscriptionFeed(witness.Store, () => witness.File, start);
+        if (!start.WithBodies && cluster.ChecksOf(witness).OfType<WholeLists>().FirstOrDefault() is { } check)
+        {
+            state.FirstList = new(check, [.. witness.Store.StoredIn(start.Topic).Select(log => log.Header.Id)], []);
+        }
+
         _readers.Add(connection);
         Serve(connection);
     }
@@ -73,6 +78,11 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
             }
             catch (StoreDamageException)
             {
+                if (feed.IsTipsOnly)
+                {
+                    cluster.Simulation.Probe("damaged tip ends a list", witness.Id);
+                }
+
                 End(connection, state, new EndFrame(EndReason.Faulted, "a stored record is damaged"));
                 return;
             }
@@ -118,6 +128,16 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
 
     private void Send(Connection connection, Reader state, IFrame frame)
     {
+        if (state.FirstList is { } list && frame is TipFrame tip)
+        {
+            list.Told.Add(tip);
+        }
+        else if (state.FirstList is { } complete && frame is HeartbeatFrame)
+        {
+            complete.Check.OnListed(witness.Id, complete.Stored, complete.Told);
+            state.FirstList = null;
+        }
+
         state.LastSent = witness.SteadyMs;
         send(connection, frame);
     }
@@ -135,8 +155,13 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
         cluster.Network.Finish(connection);
     }
 
+    private sealed record OpenList(WholeLists Check, StreamId[] Stored, List<TipFrame> Told);
+
     private sealed class Reader
     {
+        /// <summary>A call for tips has this until its first heartbeat, if the run checks such lists.</summary>
+        public OpenList? FirstList { get; set; }
+
         public SubscriptionFeed? Feed { get; set; }
 
         public Topic? Topic { get; set; }

@@ -1,3 +1,5 @@
+using Bft.Storage;
+
 namespace Bft.Sim;
 
 /// <summary>What disks do.</summary>
@@ -13,6 +15,8 @@ internal static class Disks
         new("lost-writes", "power cuts while an equivocator is at work", Small with { Byzantine = [AdversaryKind.Colluder], ByzantinePublishers = 1, CrashPpm = 20_000, CrashAtCommitPpm = 20_000, PowerCutPpm = 1_000_000 }, "all witnesses restarted") { Direct = Restarted },
         new("bit-rot", "a bit of a journal flips between two lives", Small with { CrashPpm = 10_000, BitRotPpm = 1_000_000 }, "bit rot") { Direct = stage => Excused(stage, "bit rot") },
         new("store-rot", "what a witness stored long ago rots while it runs; its scrub finds it, and its peers repair it", Small with { StoreRotPpm = 40_000, CheckpointPpm = 20_000, CrashPpm = 3_000, Broadcasts = 60 }, "rot repaired"),
+        new("damaged-tip", "a witness restarts with a rotten certificate at a stream's tip, and readers ask it before its peers can repair that",
+            Small with { Broadcasts = 6, StoreRotPpm = 1, ChaosMilliseconds = 8_000, AuditEveryMilliseconds = 500 }, "damaged tip ends a list") { Direct = DamagedTip },
         new("misdirected-write", "a sector holds what belongs elsewhere", Small with { CrashPpm = 10_000, MisdirectedPpm = 1_000_000 }, "misdirected write") { Direct = stage => Excused(stage, "misdirected write") },
         new("failed-flush", "disks refuse writes and flushes; processes stop and start again", Small with { DiskFailPpm = 30_000 }, "a witness restarted") { Direct = RestartedOnce },
         new("full-disk", "disks are full for a while", Small with { DiskFullPpm = 30_000 }, "a witness restarted") { Direct = RestartedOnce },
@@ -45,6 +49,36 @@ internal static class Disks
 
                 stage.Cluster.Faults.Crash(witness, isPowerCut: true, 100);
             });
+        });
+    }
+
+    private static void DamagedTip(Stage stage)
+    {
+        WitnessParty witness = stage.Correct[0];
+
+        // After a checkpoint, a start no longer replays the certificate, and must read it when a reader asks.
+        stage.At(2_500, witness.WantCheckpoint);
+        stage.At(3_000, () =>
+        {
+            if (witness.Store.Streams.FirstOrDefault(log => log.Tip is not null) is not { } log)
+            {
+                return;
+            }
+
+            Lot lot = stage.Lot;
+            JournalPosition tip = log.RangeFrom(log.End.Preceding)!.Value.Certificate;
+            witness.Disk.FlipBit(SegmentName.Of(tip.Segment), tip.Offset, tip.Length, ref lot);
+            stage.Cluster.Faults.Crash(witness, isPowerCut: false, 100);
+            foreach (WitnessParty peer in stage.Cluster.Witnesses.Where(peer => peer != witness))
+            {
+                stage.Cut(witness, peer, 3_000);
+                stage.Cut(peer, witness, 3_000);
+            }
+
+            foreach (Party receiver in stage.Receivers)
+            {
+                stage.Cluster.Faults.Crash(receiver, isPowerCut: false, 300);
+            }
         });
     }
 

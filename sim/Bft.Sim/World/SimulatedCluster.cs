@@ -71,6 +71,11 @@ internal sealed partial class SimulatedCluster : RunFacts
             _topics.Add(new Topic($"topic-{i}"));
         }
 
+        if (plan.StoreRotPpm > 0)
+        {
+            Checks.Add(new WholeLists());
+        }
+
         // What one witness keeps longer than its peers cannot be repaired from them.
         if (plan.StoreRotPpm > 0 && plan.WitnessesKeepingAll == 0)
         {

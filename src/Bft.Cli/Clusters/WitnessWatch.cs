@@ -18,6 +18,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     private readonly ConcurrentDictionary<int, FailureCauses> _wrongPins = new();
     private readonly ConcurrentDictionary<int, FailureCauses> _outages = new(); // of the witnesses that were reported lost
     private readonly FailureCauses _withoutRoom = new();
+    private readonly UnreadableRecords _unreadable = new();
     private readonly Lock _connections = new(); // Several calls to one witness begin and end at the same moment.
     private volatile WitnessesNotAcknowledging? _notAcknowledging;
     private volatile OrderStalled? _stalledOrder;
@@ -86,8 +87,13 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
             case ClusterFileRejected rejected:
                 Warn($"Could not reload {rejected.Path}, so its earlier content still applies: {rejected.Reason}");
                 break;
+            case RecordUnreadable record when _unreadable.Add(record):
+                Note(LogLevel.Warning, $"Witness {record.Witness.Value} cannot serve '{record.Topic}': {Sentence(record.Reason)}");
+                break;
             case WitnessLost { IsReached: true }:
                 break;
+            case WitnessLost lost when _unreadable.IsReportedBy(lost.Witness):
+                break; // It answers, and ends each call at the same record.
             case WitnessLost lost:
                 OnLost(lost.Witness.Value, lost.Reason);
                 break;
@@ -184,6 +190,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         string time = string.Create(CultureInfo.InvariantCulture, $"{limit.TotalSeconds:0.###} s");
         return Answering switch
         {
+            _ when _unreadable.Explain(Cluster.Committee.Size) is { } damage => new CommandException(ExitCode.UnderQuorum, damage),
             0 => new CommandException(
                 ExitCode.Unreachable,
                 $"no witness could be reached within {time}. {Missing()} "

@@ -128,16 +128,39 @@ internal sealed class SubscriptionFeed
         _cluster().Directory.Digest is var now && now != _directory ? [new(new DirectoryFrame(_directory = now))] : [];
 
     /// <summary>R4: only the last tip of a stream matters.</summary>
+    /// <remarks>
+    /// W9: a tip that cannot be read ends the call, because the next heartbeat would say that the stream does not exist.
+    /// The other tips come first, so that one round finds all damage for the repair.
+    /// </remarks>
     private IEnumerable<Served<ISubscribeReply>> Tips()
     {
+        StoreDamageException? unreadable = null;
         foreach (Cursor cursor in _behind)
         {
-            if (cursor.Log.End > cursor.Next && cursor.Log.TryReadTip(out VerifiedCertificate? tip) && tip.Batch.Sequence >= cursor.Next)
+            VerifiedCertificate? tip = null;
+            try
+            {
+                tip = cursor.Log.End > cursor.Next ? cursor.Log.ReadTip() : null;
+            }
+            catch (StoreDamageException failure)
+            {
+                unreadable = failure;
+            }
+
+            if (tip is not null && tip.Batch.Sequence >= cursor.Next)
             {
                 yield return new Served<ISubscribeReply>(new TipFrame(tip.Certificate.Bytes));
                 cursor.Next = tip.Batch.Sequence.Following;
                 _told.Set(tip.Batch);
             }
+        }
+
+#if PLANTED
+        unreadable = Planted.Is("damaged-tip-left-out") ? null : unreadable;
+#endif
+        if (unreadable is not null)
+        {
+            throw unreadable;
         }
     }
 

@@ -121,12 +121,16 @@ public sealed class StreamLog : IOfStream
         return ReadTip(_tip!).Certificate.Bytes;
     }
 
-    /// <summary>The stored tip's certificate. False while nothing is stored; or when the disk gives other bytes, which is noted and repaired.</summary>
+    /// <summary>Returns the stored tip's certificate, or null while nothing is stored.</summary>
+    /// <exception cref="StoreDamageException">The disk gave other bytes, which is noted and repaired.</exception>
+    internal VerifiedCertificate? ReadTip() => _tip is { } tip ? ReadTip(tip) : null;
+
+    /// <summary>Like <see cref="ReadTip()"/>, but false for damage too. Not for an answer that claims to name all streams.</summary>
     public bool TryReadTip([NotNullWhen(true)] out VerifiedCertificate? certificate)
     {
         try
         {
-            certificate = _tip is { } tip ? ReadTip(tip) : null;
+            certificate = ReadTip();
         }
         catch (StoreDamageException)
         {

@@ -1,5 +1,6 @@
 using Bft.Configuration;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
 using Bft.Wire;
 using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
@@ -158,6 +159,11 @@ internal sealed class SubscribeSession(WitnessConnection connection, SessionOpen
     {
         if (loop.IsOpen(this))
         {
+            if (received.Frame is EndFrame { Reason: EndReason.Faulted } end)
+            {
+                ((IReceiverOutputs)loop).Notify(new RecordUnreadable(Witness, start.Topic, PlainText.Escape(end.Text)));
+            }
+
             driver.OnReceived(received);
         }
         else
