@@ -43,7 +43,7 @@ internal sealed class RootHelp : SynchronousCommandLineAction
         Run a cluster:
           init            Create cluster.yaml
           check           Validate cluster.yaml, and print the cluster id
-          witness         Create one witness's keys
+          witness         Create one witness's keys, or check its data
           node            Run a witness
           committee       Add or remove witnesses, or replace their keys
           gateway         Serve AMQP, MQTT and HTTP clients

@@ -42,7 +42,7 @@ internal static class WitnessCommand
 
     public static Command Create()
     {
-        Command command = new("witness", "Set up one witness, for a cluster whose operators share no private key.")
+        Command command = new("witness", "Create one witness's keys, or check its data.")
         {
             new Subcommand("init", "Create one witness's private keys, and a public witness.yaml for `bft init --from`.", Run)
             {
@@ -59,6 +59,7 @@ internal static class WitnessCommand
                     The key is written to witness.key.next. If that file exists, its public key is printed again.
                     """,
             },
+            WitnessCheckCommand.Create(),
         };
         HelpWithExamples.Add(command, Examples);
         return command;

@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Security.Cryptography;
+using Bft.Protocol.Membership;
 using Bft.Storage;
 using Bft.Storage.S3;
 using Microsoft.Extensions.Logging;
@@ -31,7 +32,7 @@ internal sealed class Tiering : IDisposable
         _readFailures = new CauseLog(log.StoreReadFailed, TimeProvider.System);
         _store = new S3ObjectStore(settings, StoreCredentials.Of(settings), _stop.Token);
         SegmentBytes = Math.Min(options.Edge.JournalSegmentBytes, settings.LocalBytes / 8);
-        string owner = $"witness {identity.Index} of cluster {identity.Committee.Cluster}";
+        string owner = OwnerOf(identity.Index, identity.Committee);
         WaitingReads reads = new(() => _store.BytesRead, TimeSpan.FromSeconds(S3ObjectStore.StallSeconds));
         Tier = new SegmentTier(disk, new TierOptions(
             _store, settings.LocalBytes, owner, RandomNumberGenerator.GetHexString(16, lowercase: true), reads.RunAsync)
@@ -67,6 +68,9 @@ internal sealed class Tiering : IDisposable
         : "";
 
     private long FreeBytes => StatusReport.FreeBytesIn(_directory);
+
+    /// <summary>Returns how the object bft-owner names a witness.</summary>
+    public static string OwnerOf(WitnessIndex witness, Committee committee) => $"witness {witness} of cluster {committee.Cluster}";
 
     /// <summary>Prepares the data directory before the journal is opened. Returns null if tiering is off.</summary>
     public static async Task<Tiering?> OpenAsync(

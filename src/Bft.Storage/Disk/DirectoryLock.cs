@@ -5,7 +5,7 @@ namespace Bft.Storage;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class DirectoryLock : IDisposable
 {
-    private const string FileName = "lock";
+    internal const string FileName = "lock";
     private readonly IFileLock _lock;
 
     private DirectoryLock(IFileLock taken) => _lock = taken;

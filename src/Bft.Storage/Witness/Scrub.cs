@@ -29,6 +29,9 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
     /// <summary>Chooses the evicted segments that this round reads, because the store charges for reading.</summary>
     internal Predicate<long> IsObjectDue { get; set; } = _ => true;
 
+    /// <summary>Why the object store last kept a segment from being read, if it ever has.</summary>
+    internal ObjectStoreException? StoreFailure { get; private set; }
+
     /// <summary>Reads the next block.</summary>
     public Scrubbed Next()
     {
@@ -74,9 +77,10 @@ public sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long af
         {
             _fault = refused.Message;
         }
-        catch (ObjectStoreException)
+        catch (ObjectStoreException failure)
         {
             // A store that is down is no damage. The rest of this segment waits for another round.
+            StoreFailure = failure;
             _cursor = null;
         }
 

@@ -6,8 +6,12 @@ namespace Bft.Storage;
 internal static class StoredParts
 {
     /// <summary>Each read notes its own damage in <see cref="BatchStore.Damages"/>.</summary>
+    /// <param name="store">What is stored.</param>
+    /// <param name="suspects">The segments.</param>
+    /// <param name="onUnreadable">Is told the stream and the segment of each record that cannot be read.</param>
     /// <returns>For each of the segments that holds anything: the outcome of a read that failed, or else Ok.</returns>
-    public static Dictionary<long, JournalReadStatus> Check(BatchStore store, IEnumerable<long> suspects)
+    public static Dictionary<long, JournalReadStatus> Check(
+        BatchStore store, IEnumerable<long> suspects, Action<StreamLog, long>? onUnreadable = null)
     {
         long[] segments = [.. suspects.Order()];
         Dictionary<long, JournalReadStatus> outcomes = [];
@@ -35,6 +39,11 @@ internal static class StoredParts
             // Each read would wait for its own timeout while the store is down.
             JournalReadStatus outcome = isStoreDown ? JournalReadStatus.Unavailable : log.Check(part);
             isStoreDown = outcome == JournalReadStatus.Unavailable;
+            if (outcome != JournalReadStatus.Ok)
+            {
+                onUnreadable?.Invoke(log, segment);
+            }
+
             if (!outcomes.TryAdd(segment, outcome) && outcome != JournalReadStatus.Ok && outcomes[segment] != JournalReadStatus.Damaged)
             {
                 outcomes[segment] = outcome;

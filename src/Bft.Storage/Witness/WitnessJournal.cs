@@ -562,4 +562,8 @@ public sealed class WitnessJournal : IDisposable
 
 /// <summary>The journal in a data directory is sound but another cluster's or another witness's. Signing on top of it would be a fault.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ForeignJournalException(string message) : BftException(message);
+public sealed class ForeignJournalException(string message) : BftException(message)
+{
+    /// <summary>The witness that the journal belongs to, if it is of the same cluster.</summary>
+    internal int? Witness { get; init; }
+}
