@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
+using System.Text.RegularExpressions;
 
 namespace Bft.Cli;
 
@@ -29,13 +30,17 @@ internal static class UsageProblem
     {
         Command command = parse.CommandResult.Command;
         return (parse.Action == command.Action || parse.Action is ParseErrorAction) && Sentence(parse) is { } sentence
-            ? $"{sentence} Try: {program}{PathOf(command)} --help"
+            ? $"{WithoutPasswords(sentence)} Try: {program}{PathOf(command)} --help"
             : null;
     }
 
     /// <summary>Returns what is typed after the program's name, with a leading space, such as " witness init".</summary>
     public static string PathOf(Command command) =>
         command is RootCommand ? "" : $"{string.Concat(command.Parents.OfType<Command>().Take(1).Select(PathOf))} {command.Name}";
+
+    /// <summary>A sentence quotes the word that is in the wrong place, which may be a URL with a password.</summary>
+    private static string WithoutPasswords(string sentence) =>
+        Regex.Replace(sentence, @"(://[^\s:/]*:)\S*@", "$1***@", RegexOptions.None, Regex.InfiniteMatchTimeout);
 
     private static string? Sentence(ParseResult parse) =>
         OptionInPlaceOfArgument(parse) is { } option ? Unknown(parse.CommandResult.Command, option)

@@ -9,7 +9,7 @@ using Bft.Gateway.Amqp;
 
 namespace Bft.Cli.Queues;
 
-/// <summary>Calls AMQP methods at a gateway, one at a time. It connects at the first call, and again after a refusal.</summary>
+/// <summary>Calls AMQP methods at a gateway, one at a time. It connects at the first call, and again if a refusal closes the connection.</summary>
 /// <remarks>RabbitMQ's library for .NET cannot declare an internal exchange, so this uses the gateway's codec.</remarks>
 internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposable
 {
@@ -19,6 +19,7 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
     private readonly Uri _url = UrlOf(session);
     private Stream? _stream;
     private PipeReader? _input;
+    private bool _isChannelClosed;
 
     public static Option<string?> Url { get; } = new("--url")
     {
@@ -30,6 +31,9 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
 
     /// <summary>Whether the last refusal was of the virtual host, so that no call can succeed.</summary>
     public bool IsShutOut { get; private set; }
+
+    /// <summary>What the gateway has said that it can do. It is empty before the first call.</summary>
+    public FieldTable Capabilities { get; private set; }
 
     public static string VhostOf(Session session) =>
         UrlOf(session).AbsolutePath is { Length: > 1 } path ? Uri.UnescapeDataString(path[1..]) : "/";
@@ -47,10 +51,16 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
         try
         {
             await (_stream is null ? ConnectAsync(limit.Token) : Task.CompletedTask);
+            if (_isChannelClosed)
+            {
+                await SendAsync(1, FieldWriter.Of(Method.ChannelCloseOk).Written, limit.Token);
+                await OpenChannelAsync(limit.Token);
+            }
+
             await SendAsync(1, method, limit.Token);
             return await ReadAsync(limit.Token);
         }
-        catch (AmqpException)
+        catch (AmqpException) when (!_isChannelClosed)
         {
             await DisposeAsync();
             throw;
@@ -86,13 +96,16 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
     private string Address => FormattableString.Invariant($"{_url.Host}:{Port}");
 
     /// <summary>The error does not repeat the URL, which may hold a password.</summary>
+    /// <remarks>With an @ behind the host, parts of a password would be taken for the port and the virtual host, and shown.</remarks>
     private static Uri UrlOf(Session session) =>
         Uri.TryCreate(session.Get(Url) ?? Environment.GetEnvironmentVariable(UrlVariable) ?? "amqp://localhost",
             UriKind.Absolute, out Uri? url)
         && url is { Scheme: "amqp" or "amqps", Host.Length: > 0 }
+        && !(url.PathAndQuery + url.Fragment).Contains('@', StringComparison.Ordinal)
         && Encoding.UTF8.GetByteCount(Uri.UnescapeDataString(url.AbsolutePath)) <= WireText.ShortLengthMax
             ? url
-            : throw new CommandException(ExitCode.Usage, "the URL must look like amqp://USER:PASSWORD@HOST:PORT/VHOST.");
+            : throw new CommandException(ExitCode.Usage, "the URL must look like amqp://USER:PASSWORD@HOST:PORT/VHOST. "
+                + "Within its parts, write @ as %40, / as %2F, ? as %3F and # as %23.");
 
     private async Task ConnectAsync(CancellationToken cancellationToken)
     {
@@ -109,7 +122,7 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
         string[] login = _url.UserInfo is "" ? ["guest", "guest"] : [.. _url.UserInfo.Split(':', 2).Select(Uri.UnescapeDataString), ""];
         FieldTable capabilities = FieldTable.Of(("authentication_failure_close", FieldValue.Of(true)));
         await _stream.WriteAsync(Frame.ProtocolHeader.ToArray(), cancellationToken);
-        await ReadAsync(cancellationToken);
+        Capabilities = CapabilitiesIn(await ReadAsync(cancellationToken));
         await SendAsync(
             0,
             FieldWriter.Of(Method.ConnectionStartOk).LongBytes(FieldTable.Of(("capabilities", FieldValue.Of(capabilities))).Bytes.Span)
@@ -119,9 +132,21 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
         await SendAsync(0, FieldWriter.Of(Method.ConnectionTuneOk).U16(1).U32(Frame.BytesMax).U16(0).Written, cancellationToken);
         await SendAsync(0, FieldWriter.Of(Method.ConnectionOpen).ShortText(WireText.FromUnicode(vhost)).U16(0).Written, cancellationToken);
         await ReadAsync(cancellationToken);
+        await OpenChannelAsync(cancellationToken);
+        IsShutOut = false;
+    }
+
+    private static FieldTable CapabilitiesIn(FieldReader start)
+    {
+        _ = start.U16(); // The protocol's version.
+        return new FieldTable((start.Table()["capabilities"]?.Table ?? default).Bytes.ToArray());
+    }
+
+    private async Task OpenChannelAsync(CancellationToken cancellationToken)
+    {
+        _isChannelClosed = false;
         await SendAsync(1, FieldWriter.Of(Method.ChannelOpen).U8(0).Written, cancellationToken);
         await ReadAsync(cancellationToken);
-        IsShutOut = false;
     }
 
     private async Task AwaitLoginAsync(CancellationToken cancellationToken)
@@ -173,7 +198,9 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
             if (frame is { Type: FrameType.Method, Payload: var payload })
             {
                 FieldReader fields = new(payload);
-                return (Method)fields.U32() is Method.ConnectionClose or Method.ChannelClose ? throw RefusalOf(fields) : fields;
+                Method method = (Method)fields.U32();
+                _isChannelClosed = method == Method.ChannelClose;
+                return method is Method.ConnectionClose or Method.ChannelClose ? throw RefusalOf(fields) : fields;
             }
 
             if (frame is null && read.IsCompleted)

@@ -1,3 +1,5 @@
+using Bft.Gateway.Amqp;
+
 namespace Bft.Cli.Queues;
 
 /// <summary>One entry of RabbitMQ's definitions.json.</summary>
@@ -18,11 +20,20 @@ internal sealed class Definition(string kind, string? vhost, string name)
     /// <summary>Why it is left out, or null.</summary>
     public string? Obstacle { get; set; }
 
+    /// <summary>Why nothing may be imported, or null. Without this entry as it is, the others would lose messages.</summary>
+    public string? Veto { get; set; }
+
+    /// <summary>The ends of a binding that the file lacks. The gateway may have them already.</summary>
+    public IReadOnlyList<(string Kind, string Name)> MissingEnds { get; init; } = [];
+
+    /// <summary>The arguments that it gets from policies and from RabbitMQ's defaults.</summary>
+    public FieldTable Policy { get; init; }
+
+    /// <summary>The exchange that gets its dead letters or its unroutable messages.</summary>
+    public string? Fallback { get; init; }
+
     /// <summary>Its arguments to which only RabbitMQ gives a meaning.</summary>
     public IReadOnlyList<string> Ignored { get; init; } = [];
-
-    /// <summary>Whether it is a quorum queue that relies on RabbitMQ's default limit of deliveries.</summary>
-    public bool LacksDeliveryLimit { get; init; }
 
     public override string ToString() => $"{kind} '{name}'{(vhost is null ? "" : $" in the virtual host '{vhost}'")}";
 }

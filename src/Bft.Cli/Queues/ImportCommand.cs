@@ -25,42 +25,48 @@ internal static class ImportCommand
               bft queues import definitions.json --dry-run
               bft queues import definitions.json --url amqps://admin:secret@gateway.example.org
 
-            Each entry goes to the virtual host that it names, or else to that of the URL. The import names all that it
-            leaves out, such as users and policies. It deletes nothing, and can be repeated. The exit code is 10 if an
-            exchange, a queue or a binding is left out.
+            Each entry goes to the virtual host that it names, or else to that of the URL. Queues and exchanges get what
+            their policies say. If that is not possible, the import changes nothing and exits with 10. Otherwise it names
+            all that it leaves out, such as users, and exits with 10 if that is an exchange, a queue or a binding. It
+            deletes nothing, and can be repeated.
             """,
     };
 
     private static async Task<ExitCode> RunAsync(Session session)
     {
         string usual = AmqpCaller.VhostOf(session);
-        List<Definition> all = await ReadAsync(session);
-        if (!session.Get(DryRun))
+        List<Definition> all = await ReadAsync(session, usual);
+        IGrouping<string, Definition>[] vhosts = session.Get(DryRun) ? []
+            : [.. all.Where(one => !one.Declaration.IsEmpty || one.Veto is not null).GroupBy(one => one.Vhost ?? usual, StringComparer.Ordinal)];
+        foreach (IGrouping<string, Definition> vhost in vhosts)
         {
-            int done = 0, count = all.Count(one => one is { Obstacle: null });
-            await using ProgressLine progress = new(session, () => $"{Amounts.Number(done)} of {Amounts.Number(count)} declared");
-            foreach (IGrouping<string, Definition> vhost in
-                all.Where(one => one.Obstacle is null).GroupBy(one => one.Vhost ?? usual, StringComparer.Ordinal))
-            {
-                await DeclareAsync(session, vhost, () => done++);
-            }
+            await GatewayImport.CheckAsync(session, vhost);
         }
 
-        all.ForEach(one => Report(session, one));
+        ThrowIfVetoed(session, all);
+        await DeclareAsync(session, vhosts, all.Count(one => one is { Obstacle: null, Declaration.IsEmpty: false }));
+        foreach (Definition one in all)
+        {
+            Report(session, one);
+        }
+
         ReportSums(session, all);
         return all.Exists(one => one is { Declaration.IsEmpty: false, Obstacle: not null }) ? ExitCode.Invalid : ExitCode.Ok;
     }
 
-    private static async Task<List<Definition>> ReadAsync(Session session)
+    private static async Task<List<Definition>> ReadAsync(Session session, string usualVhost)
     {
         string path = session.Get(FileName);
+        CommandException.ThrowIf(
+            path.Contains("://", StringComparison.Ordinal), "FILE must be a file, and not a URL. Name the gateway with --url.");
         await using InputFile file =
             path == InputFile.StandardInput ? InputFile.OpenStandardInput() : InputFile.Open(path, "the definitions", ExitCode.Usage);
         try
         {
             return DefinitionsFile.Parse(
                 await InputFile.ReadAllAsync(file, FileBytesMax, session.Interrupted)
-                    ?? throw new JsonException("It is larger than 256 MiB."));
+                    ?? throw new JsonException("It is larger than 256 MiB."),
+                usualVhost);
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException)
         {
@@ -68,22 +74,30 @@ internal static class ImportCommand
         }
     }
 
-    private static async Task DeclareAsync(Session session, IGrouping<string, Definition> vhost, Action onDone)
+    private static void ThrowIfVetoed(Session session, List<Definition> all)
     {
-        await using AmqpCaller gateway = new(session, vhost.Key);
-        string? refusal = null;
-        foreach (Definition one in vhost)
+        List<Definition> vetoed = all.FindAll(one => one.Veto is not null);
+        foreach (Definition one in vetoed)
         {
-            try
-            {
-                one.Obstacle = gateway.IsShutOut ? refusal : null;
-                await (one.Obstacle is null ? gateway.CallAsync(one.Declaration) : Task.CompletedTask);
-                onDone();
-            }
-            catch (AmqpException error)
-            {
-                one.Obstacle = refusal = $"The gateway has answered: {error.Message}.";
-            }
+            session.Answer($"The {one} stops the import. {one.Veto}");
+            Event(session, "refused", one, fields => fields.WriteString("reason", one.Veto));
+        }
+
+        CommandException.ThrowIf(
+            vetoed.Count > 0,
+            $"nothing {(session.Get(DryRun) ? "would be" : "was")} imported, because {Counted.Of(vetoed.Count, "entry", "entries")} "
+            + "would not work as at RabbitMQ.",
+            ExitCode.Invalid);
+    }
+
+    private static async Task DeclareAsync(Session session, IGrouping<string, Definition>[] vhosts, int count)
+    {
+        int done = 0;
+        await using ProgressLine progress = new(
+            session, () => $"{Amounts.Number(done)} of {Amounts.Number(count)} declared", isHidden: vhosts is []);
+        foreach (IGrouping<string, Definition> vhost in vhosts)
+        {
+            await GatewayImport.DeclareAsync(session, vhost, () => done++);
         }
     }
 
@@ -92,38 +106,50 @@ internal static class ImportCommand
         if (one.Obstacle is { } reason)
         {
             session.Answer($"The {one} is left out. {reason}");
-            Event("left-out", fields => fields.WriteString("reason", reason));
+            Event(session, "left-out", one, fields => fields.WriteString("reason", reason));
+            return;
         }
 
-        if (one is { Obstacle: null, LacksDeliveryLimit: true })
+        foreach ((string argument, FieldValue value) in one.Policy.Entries)
         {
-            session.Note($"warning: the {one} has no x-delivery-limit, so a message that always fails comes again for ever.");
+            string text = WireText.ToUnicode(value.ToString());
+            session.Say($"The {one} gets {argument} '{text}', as at RabbitMQ.");
+            Event(session, "policy", one, fields =>
+            {
+                fields.WriteString("argument", argument);
+                fields.WriteString("value", text);
+            });
         }
 
-        foreach (string argument in one.Obstacle is null ? one.Ignored : [])
+        foreach (string argument in one.Ignored)
         {
             session.Answer($"The argument {argument} of the {one} has no effect.");
-            Event("no-effect", fields => fields.WriteString("argument", argument));
+            Event(session, "no-effect", one, fields => fields.WriteString("argument", argument));
         }
-
-        void Event(string name, Action<Utf8JsonWriter> more) => session.Event(name, fields =>
-        {
-            fields.WriteString("kind", one.Kind);
-            fields.WriteString("vhost", one.Vhost);
-            fields.WriteString("name", one.Name);
-            more(fields);
-        });
     }
+
+    private static void Event(Session session, string name, Definition one, Action<Utf8JsonWriter> more) => session.Event(name, fields =>
+    {
+        fields.WriteString("kind", one.Kind);
+        fields.WriteString("vhost", one.Vhost);
+        fields.WriteString("name", one.Name);
+        more(fields);
+    });
 
     private static void ReportSums(Session session, List<Definition> all)
     {
         int CountOf(string kind) => all.Count(one => one.Kind == kind && one.Obstacle is null);
         (int exchanges, int queues, int bindings) = (CountOf("exchange"), CountOf("queue"), CountOf("binding"));
-        (int leftOut, bool isDryRun) = (all.Count - exchanges - queues - bindings, session.Get(DryRun));
+        (int leftOut, bool isDryRun) = (all.Count(one => one.Obstacle is not null), session.Get(DryRun));
         session.Say(
             $"The import {(isDryRun ? "would declare" : "has declared")} {Counted.Of(exchanges, "exchange", "exchanges")}, "
             + $"{Counted.Of(queues, "queue", "queues")} and {Counted.Of(bindings, "binding", "bindings")}, "
             + $"and leaves out {Counted.Of(leftOut, "entry", "entries")}.");
+        if (all.Exists(one => one is { Obstacle: null, Declaration.IsEmpty: true }))
+        {
+            session.Say("Policies apply only to these. A program that creates other queues or exchanges must give them arguments.");
+        }
+
         session.Event("imported", fields =>
         {
             fields.WriteNumber("exchanges", exchanges);

@@ -9,7 +9,7 @@ public sealed class QueueCommandTests(Brokers brokers) : BrokerTests(brokers)
 {
     private const string Definitions = """
         {"rabbit_version":"4.2.0","users":[{"name":"guest"}],"future":[1],
-         "policies":[{"vhost":"/","name":"ttl","pattern":"^imported","definition":{"message-ttl":500,"ha-mode":"all"}}],
+         "policies":[{"vhost":"/","name":"ttl","pattern":"^imported","definition":{"message-ttl":500000,"ha-mode":"all"}}],
          "exchanges":[
           {"vhost":"/","name":"imported.in","type":"headers","durable":true,"arguments":{}},
           {"vhost":"/","name":"imported.inner","type":"fanout","durable":true,"internal":true,"arguments":[]},
@@ -41,14 +41,13 @@ public sealed class QueueCommandTests(Brokers brokers) : BrokerTests(brokers)
         }
 
         Assert.Equal(
-            ["imported.late", "imported.log", "q", "imported.inner -> imported.log ()", "guest", "ttl", "future"],
+            ["imported.late", "imported.log", "q", "imported.inner -> imported.log ()", "guest", "future"],
             events.Where(one => one.GetProperty("event").GetString() == "left-out").Select(one => one.GetProperty("name").GetString()));
         Assert.Contains(events, one => one.TryGetProperty("argument", out JsonElement name) && name.GetString() == "x-queue-mode");
         Assert.Equal(2, (await RunAsync(0, "purge", "imported.größe", "--yes"))[0].GetProperty("messages").GetInt32());
         Assert.Equal(0u, await channel.MessageCountAsync("imported.größe"));
         await RunAsync(10, "purge", "imported.log", "--yes");
-        Assert.Contains(events, one => one.TryGetProperty("reason", out JsonElement reason)
-            && reason.GetString()!.EndsWith("'^imported' these arguments instead: \"x-message-ttl\": 500.", StringComparison.Ordinal));
+        Assert.Contains(events, one => one.TryGetProperty("value", out JsonElement value) && value.GetString() == "500000");
 
         await channel.BasicPublishAsync("", "imported.größe", new byte[1]);
         Assert.Equal(1, (await RunAsync(0, "remove", "imported.größe", "--yes"))[0].GetProperty("messages").GetInt32());

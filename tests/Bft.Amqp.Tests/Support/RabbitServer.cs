@@ -65,6 +65,18 @@ public sealed class RabbitServer : IBroker, IAsyncDisposable
         await _node.SaysAsync(Ready, starts + 1);
     }
 
+    /// <summary>Runs rabbitmqctl against this node.</summary>
+    public async Task ControlAsync(params string[] arguments)
+    {
+        using CancellationTokenSource timeout = new(ChildProcess.StepTimeout);
+        await ChildProcess.RunAsync("env", _root,
+        [
+            $"HOME={_root}", $"PATH={Installed.SearchPath}", "LC_ALL=C.UTF-8", $"ERL_EPMD_PORT={_ports[2]}", "ERL_EPMD_ADDRESS=127.0.0.1",
+            "RABBITMQ_CTL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1}", $"RABBITMQ_CONF_ENV_FILE={_root}/none",
+            Installed.Control, "-n", "bft@localhost", .. arguments,
+        ], timeout.Token);
+    }
+
     public async ValueTask DisposeAsync()
     {
         await (_node?.DisposeAsync() ?? ValueTask.CompletedTask);

@@ -141,6 +141,18 @@ public sealed class QueueRuleTests
         Assert.True(queue.Store.Peek() is { IsRedelivered: true, Returns: 0 });
     }
 
+    [Fact]
+    public void A_quorum_queue_has_the_default_limit_of_deliveries_only_where_that_deletes_nothing()
+    {
+        SimulatedHost simulated = new(new(1), new Limits());
+        (string, FieldValue) quorum = ("x-queue-type", FieldValue.Of("quorum"));
+
+        Assert.Equal(20, simulated.Declare("a", [quorum, .. ToDead]).Settings.ReturnsMax);
+        Assert.Null(simulated.Declare("b", [quorum, .. ToDead, ("x-delivery-limit", FieldValue.Of(-1))]).Settings.ReturnsMax);
+        Assert.Null(simulated.Declare("c", quorum).Settings.ReturnsMax);
+        Assert.Empty(simulated.Declare("d", ToDead).Settings.Ignored);
+    }
+
     private static SettlementOrder PublishAndSettle(SimulatedHost simulated, MessageQueue queue, Settlement settlement)
     {
         simulated.Fill(queue.Name, count: 1);

@@ -16,6 +16,7 @@ internal sealed class Handshake(AmqpBroker broker, FrameInput input, Outbox outb
             ((string[])[
                 "publisher_confirms", "exchange_exchange_bindings", "basic.nack", "consumer_cancel_notify", "connection.blocked",
                 "consumer_priorities", "authentication_failure_close", "per_consumer_qos", "direct_reply_to",
+                ImportedPolicy.Capability,
             ]).Select(name => (name, FieldValue.Of(true)))))),
         ("platform", FieldValue.Of(".NET")),
         ("product", FieldValue.Of("Bft")),

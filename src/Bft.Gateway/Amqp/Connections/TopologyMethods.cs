@@ -61,8 +61,11 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
             return new(FieldWriter.Of(Method.ExchangeDeclareOk), isSilent, IsDurable(RequireExchange(NotDefault(name))), IsPassive: true);
         }
 
-        FieldValue? alternate = table["alternate-exchange"];
-        ExchangeSettings settings = new(ExchangeSettings.TypeOf(type), isDurable, isAutoDelete, isInternal, alternate?.Text);
+        FieldValue? alternate = ImportedPolicy.Effective(table, ImportedPolicy.Alternate);
+        ExchangeSettings settings = new(ExchangeSettings.TypeOf(type), isDurable, isAutoDelete, isInternal, alternate?.Text)
+        {
+            IsAlternateOfPolicy = ImportedPolicy.ValueOf(table, ImportedPolicy.Alternate) is not null,
+        };
         Exchange? existing = Topology.FindExchange(NotDefault(name));
         name = existing is null ? NotReserved("exchange", name) : name;
         if (alternate is not (null or { Text.Length: <= WireText.ShortLengthMax }))

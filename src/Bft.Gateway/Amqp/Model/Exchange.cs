@@ -13,6 +13,9 @@ internal sealed record ExchangeSettings(ExchangeType Type, bool IsDurable, bool 
 {
     private static readonly string[] TypeNames = ["direct", "fanout", "topic", "headers"];
 
+    /// <summary>The alternate exchange comes from an <see cref="ImportedPolicy"/>, so a declaration may leave it out.</summary>
+    public bool IsAlternateOfPolicy { get; init; }
+
     /// <exception cref="AmqpException">The type is unknown.</exception>
     public static ExchangeType TypeOf(string name) => Array.IndexOf(TypeNames, name) is >= 0 and int type
         ? (ExchangeType)type
@@ -25,7 +28,10 @@ internal sealed record ExchangeSettings(ExchangeType Type, bool IsDurable, bool 
         Declaration.RequireSame("durable", declared.IsDurable, IsDurable, exchange);
         Declaration.RequireSame("auto_delete", declared.IsAutoDelete, IsAutoDelete, exchange);
         Declaration.RequireSame("internal", declared.IsInternal, IsInternal, exchange);
-        Declaration.RequireSame("alternate-exchange", ValueOf(declared.Alternate), ValueOf(Alternate), exchange);
+        if (declared.Alternate is not null || !IsAlternateOfPolicy)
+        {
+            Declaration.RequireSame("alternate-exchange", ValueOf(declared.Alternate), ValueOf(Alternate), exchange);
+        }
 
         static FieldValue? ValueOf(string? text) => text is null ? null : FieldValue.Of(text);
     }

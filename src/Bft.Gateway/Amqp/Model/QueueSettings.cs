@@ -11,6 +11,9 @@ internal enum Overflow
 /// <summary>The flags and arguments with which a queue was declared. As in RabbitMQ, unknown arguments are ignored.</summary>
 internal sealed record QueueSettings(bool IsDurable, bool IsAutoDelete, FieldTable Arguments)
 {
+    /// <summary>RabbitMQ's default for x-delivery-limit.</summary>
+    public const long UsualReturnsMax = 20;
+
     private const string TypeArgument = "x-queue-type";
 
     /// <summary>A declaration of an existing queue must agree in these. Each has a test of its value.</summary>
@@ -46,26 +49,26 @@ internal sealed record QueueSettings(bool IsDurable, bool IsAutoDelete, FieldTab
 
     public bool IsQuorum { get; } = Arguments[TypeArgument]?.Text == "quorum";
 
-    public long? UnusedMs { get; } = Arguments["x-expires"]?.Integer;
+    public long? UnusedMs { get; } = Effective(Arguments, "x-expires")?.Integer;
 
-    public long? TimeToLiveMs { get; } = Arguments["x-message-ttl"]?.Integer;
+    public long? TimeToLiveMs { get; } = Effective(Arguments, "x-message-ttl")?.Integer;
 
-    public string? DeadLetterExchange { get; } = Arguments["x-dead-letter-exchange"]?.Text;
+    public string? DeadLetterExchange { get; } = Effective(Arguments, "x-dead-letter-exchange")?.Text;
 
-    public string? DeadLetterKey { get; } = Arguments["x-dead-letter-routing-key"]?.Text;
+    public string? DeadLetterKey { get; } = Effective(Arguments, "x-dead-letter-routing-key")?.Text;
 
-    public long? LengthMax { get; } = Arguments["x-max-length"]?.Integer;
+    public long? LengthMax { get; } = Effective(Arguments, "x-max-length")?.Integer;
 
-    public long? BytesMax { get; } = Arguments["x-max-length-bytes"]?.Integer;
+    public long? BytesMax { get; } = Effective(Arguments, "x-max-length-bytes")?.Integer;
 
     public long PriorityMax { get; } = Arguments["x-max-priority"]?.Integer ?? 0;
 
     /// <summary>Only a quorum queue has this limit. A negative one means none.</summary>
-    public long? ReturnsMax { get; } = Arguments["x-delivery-limit"]?.Integer is >= 0 and long limit ? limit : null;
+    public long? ReturnsMax { get; } = Effective(Arguments, "x-delivery-limit")?.Integer is >= 0 and long limit ? limit : null;
 
     public bool HasSingleConsumer { get; } = Arguments["x-single-active-consumer"]?.Flag == true;
 
-    public Overflow Overflow { get; } = Arguments["x-overflow"]?.Text switch
+    public Overflow Overflow { get; } = Effective(Arguments, "x-overflow")?.Text switch
     {
         "reject-publish" => Overflow.RejectPublish,
         "reject-publish-dlx" => Overflow.RejectAndDeadLetter,
@@ -86,10 +89,15 @@ internal sealed record QueueSettings(bool IsDurable, bool IsAutoDelete, FieldTab
     {
         foreach ((string name, Func<FieldValue, bool> isValid) in Known)
         {
-            if (Arguments[name] is { } value && !isValid(value))
+            if (Effective(Arguments, name) is { } value && !isValid(value))
             {
                 throw AmqpException.Precondition($"invalid arg '{name}' for {queue}: '{value}' is not supported");
             }
+        }
+
+        if (ImportedPolicy.ValueOf(Arguments, "x-delivery-limit") is { Integer: null } limit)
+        {
+            throw AmqpException.Precondition($"invalid arg 'x-delivery-limit' for {queue}: '{limit}' is not supported");
         }
 
         string? problem = DeadLetterKey is not null && DeadLetterExchange is null
@@ -108,10 +116,39 @@ internal sealed record QueueSettings(bool IsDurable, bool IsAutoDelete, FieldTab
     {
         Declaration.RequireSame("durable", declared.IsDurable, IsDurable, queue);
         Declaration.RequireSame("auto_delete", declared.IsAutoDelete, IsAutoDelete, queue);
-        foreach ((string name, _) in Known)
+        FieldValue classic = FieldValue.Of("classic");
+        FieldValue type = declared.Arguments[TypeArgument] ?? ImportedPolicy.ValueOf(Arguments, ImportedPolicy.DefaultType) ?? classic;
+        Declaration.RequireSame(TypeArgument, type, Arguments[TypeArgument] ?? classic, queue);
+        foreach ((string name, _) in Known.Where(known => known.Name != TypeArgument))
         {
-            FieldValue? usual = name == TypeArgument ? FieldValue.Of("classic") : null;
-            Declaration.RequireSame(name, declared.Arguments[name] ?? usual, Arguments[name] ?? usual, queue);
+            // A program may leave out what the policy sets, or repeat it.
+            if (declared.Arguments[name] is not { } value || ImportedPolicy.ValueOf(Arguments, name)?.Matches(value) != true)
+            {
+                Declaration.RequireSame(name, declared.Arguments[name], Arguments[name], queue);
+            }
         }
+
+        if (declared.Arguments[ImportedPolicy.Argument] is not null)
+        {
+            // An import must not succeed on a queue that behaves otherwise than its file says.
+            foreach (string name in ImportedPolicy.QueueArguments)
+            {
+                Declaration.RequireSame(name, Effective(declared.Arguments, name), Effective(Arguments, name), queue);
+            }
+
+            if (ImportedPolicy.ValueOf(declared.Arguments, ImportedPolicy.DefaultType) is { } usual)
+            {
+                Declaration.RequireSame(ImportedPolicy.DefaultType, usual, ImportedPolicy.ValueOf(Arguments, ImportedPolicy.DefaultType), queue);
+            }
+        }
+    }
+
+    /// <summary>The default limit of deliveries applies only with a dead-letter exchange, so that it deletes nothing unasked.</summary>
+    private static FieldValue? Effective(FieldTable arguments, string name)
+    {
+        FieldValue? value = ImportedPolicy.Effective(arguments, name);
+        bool hasUsualLimit = value is null && name == "x-delivery-limit" && arguments[TypeArgument]?.Text == "quorum"
+            && ImportedPolicy.Effective(arguments, "x-dead-letter-exchange") is not null;
+        return hasUsualLimit ? FieldValue.Of(UsualReturnsMax) : value;
     }
 }

@@ -11,6 +11,10 @@ internal static class SavedTopology
         writer.Write(exchange.Settings.IsAutoDelete);
         writer.Write(exchange.Settings.IsInternal);
         writer.WriteOptional(exchange.Settings.Alternate);
+        if (exchange.Settings.IsAlternateOfPolicy)
+        {
+            writer.Write(true);
+        }
     }
 
     public static void Write(BinaryWriter writer, MessageQueue queue)
@@ -40,7 +44,10 @@ internal static class SavedTopology
         {
             Exchange exchange = new(number, reader.ReadString(), new(
                 (ExchangeType)reader.ReadByte(), IsDurable: reader.ReadBoolean(), IsAutoDelete: reader.ReadBoolean(),
-                IsInternal: reader.ReadBoolean(), Alternate: reader.ReadOptional()));
+                IsInternal: reader.ReadBoolean(), Alternate: reader.ReadOptional())
+            {
+                IsAlternateOfPolicy = !reader.IsAtEnd() && reader.ReadBoolean(),
+            });
             host.Topology.Add((Exchange)(declared[number] = exchange), isRestored: true);
         });
         Each(SavedKind.Queue, (number, reader) => host.Topology.Add(ReadQueue(number, reader), isRestored: true));
