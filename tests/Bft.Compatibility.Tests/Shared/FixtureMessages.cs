@@ -32,7 +32,7 @@ internal static class FixtureMessages
         Message message = new(Encoding.UTF8.GetBytes($"{topic.Name} {number} {padding}\n"));
         return number % 2 == 0 ? message : message with
         {
-            Key = new byte[] { 0xff, 0, (byte)number },
+            Key = new byte[] { 0xff, 0, (byte)(number % 256) },
             Subject = $"größe.{number % 3}",
             ContentType = "text/plain",
             Headers = [new MessageHeader("source", "desk"u8.ToArray()), new MessageHeader("source", new byte[] { 0 })],
