@@ -71,7 +71,6 @@ native_options=("${packaging_options[@]}" -p:NativeProgram=true)
 publish() { # PROJECT RUNTIME FOLDER: writes a precompiled program that needs no .NET installation
   run_build publish "$1" "${packaging_options[@]}" --runtime "$2" --self-contained --output "$3" \
     "-p:PublishReadyToRun=${NativeCode:-true}" -p:PublishDocumentationFile=false -p:PublishReferencesDocumentationFiles=false
-  rm -f "$3/bft-node" "$3/bft-node.runtimeconfig.json" # Users run `bft node`.
   cp "$root/LICENSE" "$root/README.md" "$3"
 }
 

@@ -14,7 +14,7 @@ public sealed class GlobalNamespaceTests
                 .Except(["Bft.Sim", "Bft.Manual.Tests"]),
         ];
 
-        Assert.Contains("bft-node", names);
+        Assert.Contains("Bft.Node", names);
         Assert.Contains("Bft.Testing", names);
         Assert.All(names, name => Assert.DoesNotContain(Assembly.Load(name).GetExportedTypes(), type => type.Namespace is null));
     }
