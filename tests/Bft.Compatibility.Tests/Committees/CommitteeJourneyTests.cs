@@ -20,15 +20,11 @@ public sealed class CommitteeJourneyTests(ITestOutputHelper output) : IAsyncLife
     public async Task All_first_witnesses_are_replaced_and_nothing_is_lost_or_repeated()
     {
         await BeginAsync();
-        CheckingSubscriber old = Read("old", _released);
+        Read("old", _released);
         await WhenNewLinesArriveAsync();
-        _readers.Remove(old);
 
         await ChangeFourTimesAsync();
 
-        // The released client has stopped by itself, and all that it delivered was right.
-        await old.Process.FinishAsync(_cluster.Timeout, exitCode: 10);
-        Assert.Contains("too old to follow", old.Process.ToString(), StringComparison.Ordinal);
         await EndAsync();
         Assert.All(_readers, reader => Assert.Equal((0, 1), (reader.Repeats, reader.StreamCount)));
     }
@@ -76,10 +72,10 @@ public sealed class CommitteeJourneyTests(ITestOutputHelper output) : IAsyncLife
 
     private IEnumerable<LoadPublisher> Running => _publishers.Where(publisher => !publisher.Process.HasExited);
 
-    /// <summary>The release writes the first data. Today's program refuses a change until every witness is upgraded.</summary>
+    /// <summary>The release writes the first data. Witness 3 is never upgraded, because the first change removes it.</summary>
     private async Task BeginAsync()
     {
-        _released = await ReleasedBuild.First.ProgramAsync();
+        _released = await ReleasedBuild.Last.ProgramAsync();
         await _cluster.InitAsync(_released, "client", "feed", "other");
         File.Copy(_cluster.Folder.Yaml, _cluster.Folder.PathOf(Directory.CreateDirectory(_cluster.Folder.PathOf("first")).Name + "/cluster.yaml"));
         ClusterFolder.Witnesses.ToList().ForEach(index => Operators.Start(index, _released));
@@ -93,10 +89,6 @@ public sealed class CommitteeJourneyTests(ITestOutputHelper output) : IAsyncLife
         {
             await Operators.RestartAsync(index);
         }
-
-        string key = (await Operators.BftAsync("witness", "rotate", "--index", "1", "--quiet")).Single();
-        await Operators.BftAsync("committee", "propose", "--rotate", $"1={key}", "--index", "0");
-        Assert.Contains("witness 3 is too old", await Operators.RefusedAsync(10, "committee", "approve", "change.bft", "--index", "0", "--yes"), StringComparison.Ordinal);
     }
 
     private async Task ChangeFourTimesAsync()

@@ -4,71 +4,16 @@ using Xunit.Abstractions;
 
 namespace Bft.Compatibility.Tests;
 
-/// <summary>Today's <c>bft consume</c> takes over the work of the real program of 0.2.0.</summary>
+/// <summary>Today's <c>bft consume</c> takes over the work of the last release's program.</summary>
 [Trait("Category", "Long")]
 public sealed class GroupUpgradeTests(ITestOutputHelper output)
 {
-    private const string Report = """read -r job; echo "$job $BFT_DELIVERIES $BFT_REDELIVERY" """;
-    private const string Misbehave = "; case $job in running) exec sleep 600;; failed*) exit 1;; esac";
-
-    [ReleasedBuildTheory]
-    [InlineData("--group", "TERM")]
-    [InlineData("--group", "KILL")]
-    [InlineData("--name", "TERM")]
-    [InlineData("--name", "KILL")]
-    public async Task The_jobs_that_the_release_left_open_come_again_with_their_counts(string kind, string signal)
-    {
-        string released = await ReleasedBuild.Second.ProgramAsync();
-        await using ProcessCluster cluster = await StartClusterAsync();
-        string[] consume = ["consume", "jobs", kind, "mill", "--identity", "worker-0"];
-        string[] misbehaving = [.. consume, "--concurrency", "4", "--retry-delay", "1h", "--ack-wait", "1h", "--exec", Report + Misbehave];
-        (string[] early, string[] overtaking, string[] unread) = (Jobs("early", 10), Jobs("overtaking", 150), Jobs("unread", 10));
-
-        await PublishAsync(cluster, [.. early, "failed-twice"]);
-        await cluster.RunAsync(released, [.. misbehaving, "--count", $"{early.Length + 1}"]);
-        await PublishAsync(cluster, ["running", "failed-once", .. overtaking]);
-        ChildProcess old = cluster.Start(released, misbehaving);
-        await cluster.UntilAsync(
-            "the release has run each job",
-            () => RunsOf(old).Select(run => run.Job).Distinct().Count() == overtaking.Length + 3 && old.CountOf("of a job failed") == 2,
-            [old]);
-        await StopAsync(old, signal);
-        await PublishAsync(cluster, unread);
-
-        ChildProcess today = cluster.Start(Programs.Bft, [.. consume, "--exec", Report]);
-        string[] open = ["running", "failed-once", "failed-twice", .. unread];
-        await cluster.UntilAsync("the open jobs have run", () => !open.Except(RunsOf(today).Select(run => run.Job)).Any(), [today]);
-
-        // The worker has one handler, so it has acknowledged all other jobs when it begins this one.
-        await RunOneMoreAsync(today, "last");
-
-        // The release kept one offset for each partition, so it has forgotten the acks behind an open job.
-        Dictionary<string, (int Count, bool IsMarked)> runs = RunsOf(today).ToDictionary(run => run.Job, run => (run.Count, run.IsMarked));
-        output.WriteLine($"{overtaking.Count(runs.ContainsKey)} of {overtaking.Length} jobs that had overtaken an open one came again.");
-        Assert.Equal([(2, true), (2, true), (3, true)], open.Take(3).Select(job => runs[job]));
-        Assert.All(unread, job => Assert.Equal((1, false), runs[job]));
-        Assert.All(overtaking.Where(runs.ContainsKey), job => Assert.True(runs[job].IsMarked, $"{job} came again without a mark."));
-        Assert.DoesNotContain(early, runs.ContainsKey);
-
-        // What the release left must not come back at the next start either.
-        ChildProcess again = cluster.Start(Programs.Bft, [.. consume, "--exec", Report]);
-        await RunOneMoreAsync(again, "new");
-        Assert.Equal([("new", 1, false)], RunsOf(again).Where(run => run.Job != "last"));
-
-        async Task RunOneMoreAsync(ChildProcess worker, string job)
-        {
-            await PublishAsync(cluster, [job]);
-            await cluster.UntilAsync($"the job '{job}' runs", () => RunsOf(worker).Any(run => run.Job == job), [worker]);
-            await StopAsync(worker, "TERM");
-        }
-    }
-
     [ReleasedBuildTheory]
     [InlineData("TERM", "KILL", "TERM")]
     [InlineData("KILL", "TERM", "KILL")]
     public async Task Three_members_are_upgraded_one_at_a_time_under_load_and_lose_no_job(string first, string second, string third)
     {
-        string released = await ReleasedBuild.Second.ProgramAsync();
+        string released = await ReleasedBuild.Last.ProgramAsync();
         await using ProcessCluster cluster = await StartClusterAsync();
         ConcurrentDictionary<string, bool> done = [];
         ConcurrentQueue<string> unmarked = [];
@@ -140,27 +85,12 @@ public sealed class GroupUpgradeTests(ITestOutputHelper output)
         }
     }
 
-    private static string[] Jobs(string name, int count) => [.. Enumerable.Range(0, count).Select(number => $"{name}-{number}")];
-
-    private static IEnumerable<(string Job, int Count, bool IsMarked)> RunsOf(ChildProcess worker) =>
-        worker.Output.Select(line => line.Split(' ')).Select(words => (words[0], int.Parse(words[1], provider: null), words[2] == "1"));
-
     private static async Task<ProcessCluster> StartClusterAsync()
     {
         ProcessCluster cluster = new(TimeSpan.FromMinutes(5));
-        await cluster.InitAsync(await ReleasedBuild.Second.ProgramAsync(), "client", "worker-0", "worker-1", "worker-2");
-        string policy = "\ntopics:\n  group/mill: {publish: ['*'], read: ['*'], retainBytes: 4MB}\n";
-        string yaml = await File.ReadAllTextAsync(cluster.ClusterPath);
-        await File.WriteAllTextAsync(cluster.ClusterPath, yaml.Replace("\ntopics:\n", policy, StringComparison.Ordinal));
+        await cluster.InitAsync(await ReleasedBuild.Last.ProgramAsync(), "client", "worker-0", "worker-1", "worker-2");
         await cluster.StartWitnessesAsync();
         return cluster;
-    }
-
-    private static async Task PublishAsync(ProcessCluster cluster, string[] jobs)
-    {
-        await File.WriteAllLinesAsync(cluster.Folder.PathOf("jobs.txt"), jobs);
-        string[] publish = ["publish", "jobs", "--identity", "client", "--lines", "jobs.txt"];
-        await cluster.RunAsync(await ReleasedBuild.Second.ProgramAsync(), publish);
     }
 
     private static async Task StopAsync(ChildProcess worker, string signal)

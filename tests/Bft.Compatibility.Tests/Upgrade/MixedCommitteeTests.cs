@@ -9,7 +9,7 @@ public sealed class MixedCommitteeTests
     [InlineData(true, 2)]
     public async Task A_witness_is_replaced_while_two_members_still_run_the_release(bool isProposerUpgraded, int firstVoter)
     {
-        (string released, string today) = (await ReleasedBuild.Second.ProgramAsync(), Programs.Bft);
+        (string released, string today) = (await ReleasedBuild.Last.ProgramAsync(), Programs.Bft);
         await using ProcessCluster cluster = new(TimeSpan.FromMinutes(10));
         await cluster.InitAsync(released, "client", "old", "new");
         Operators operators = new(cluster)

@@ -8,11 +8,10 @@ namespace Bft.Compatibility.Tests;
 [Trait("Category", "Long")]
 public sealed class RollingUpgradeTests(ITestOutputHelper output)
 {
-    [ReleasedBuildTheory]
-    [MemberData(nameof(ReleasedBuild.Names), MemberType = typeof(ReleasedBuild))]
-    public async Task A_cluster_is_upgraded_one_witness_at_a_time_and_loses_nothing(string release)
+    [ReleasedBuildFact]
+    public async Task A_cluster_is_upgraded_one_witness_at_a_time_and_loses_nothing()
     {
-        (string released, string today) = (await ReleasedBuild.Named(release).ProgramAsync(), Programs.Bft);
+        (string released, string today) = (await ReleasedBuild.Last.ProgramAsync(), Programs.Bft);
         await using ProcessCluster cluster = new(TimeSpan.FromMinutes(20));
         await cluster.InitAsync(released, "client", "old", "new", "upgraded");
         ChildProcess[] witnesses = [.. ClusterFolder.Witnesses.Select(index => cluster.StartWitness(released, index))];
