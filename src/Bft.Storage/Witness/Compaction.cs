@@ -92,7 +92,8 @@ internal sealed class Compaction(BatchStore store, Journal journal)
     public bool Run(long segmentBytes)
     {
         List<long> leaving = [];
-        long room = Math.Max(segmentBytes, 2 * journal.CheckpointBytes); // or the checkpoints between the parts would cost more than they
+        long work = 0;
+        long workMax = Math.Max(segmentBytes, 2 * journal.CheckpointBytes); // or the checkpoints between the parts would cost more than they
         Segment[] segments = [.. Segments().Where(segment => segment.Number < journal.CurrentSegment || segment.IsPadded)];
         long unused = segments.Sum(segment => segment.Unused);
         long unusedMax = Math.Max(2 * segmentBytes, segments.Sum(segment => segment.Live.Bytes) / 2);
@@ -118,12 +119,14 @@ internal sealed class Compaction(BatchStore store, Journal journal)
             }
 
             Wanted.Add(segment.Number);
-            room -= segment.Work;
-            if (room < 0 && leaving.Count > 0)
+
+            // A part that took only a small segment would write another small one, and the next part would take only that.
+            if (work + segment.Work > workMax && 2 * work >= workMax)
             {
                 return Empty(leaving);
             }
 
+            work += segment.Work;
             leaving.Add(segment.Number);
         }
 

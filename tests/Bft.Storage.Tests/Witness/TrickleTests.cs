@@ -56,6 +56,29 @@ public sealed class TrickleTests : IDisposable
     }
 
     [Fact]
+    public void S2_a_compaction_ends_although_a_small_segment_comes_before_one_that_is_more_than_a_part()
+    {
+        SimulatedDisk disk = new();
+        TestStream stream = _cluster.Stream();
+        using (StoringWitness earlier = new(_cluster, disk, segmentBytes: 4 * SegmentBytes))
+        {
+            Store(earlier, 60, stream);
+            earlier.Journal.Checkpoint(earlier.Role);
+            Store(earlier, 3, stream);
+        }
+
+        using StoringWitness witness = Open(disk, run: 2);
+        for (int tick = 0; tick < 20; tick++)
+        {
+            witness.Pass(1);
+        }
+
+        Assert.False(witness.Journal.IsCheckpointDue);
+        Assert.InRange(Length(disk), 0, SegmentBytes);
+        CheckReads(witness, stream);
+    }
+
+    [Fact]
     public void S2_large_batches_are_not_moved()
     {
         TestStream stream = _cluster.Stream();
