@@ -32,7 +32,7 @@ internal static class Failures
         EndNotReachedException => (ExitCode.UnderQuorum, error.Message),
         WorkerSetupException => (ExitCode.Machine, error.Message),
         ReplyTimeoutException => (ExitCode.Timeout, error.Message),
-        PublishException or SubscriptionException or MessagingException or DirectoryException =>
+        PublishException or SubscriptionException or MessagingException or DirectoryException or SharedChunkException =>
             (ExitCode.Invalid, error.Message),
         JournalDamageException or JournalMismatchException or JournalPoisonedException => (ExitCode.Machine, error.Message), // of a cursor
         Gateway.GatewayReplacedException => (ExitCode.Replaced, error.Message),

@@ -221,6 +221,7 @@ public sealed partial class BftClient : IBftClient
     internal MemoryShare JoinMemory() => _options.PublishMemory.Join(Cluster.ClientOf(Identity)?.Weight ?? 1);
 
     /// <summary>Disposes the publishers and subscriptions that are still open, then closes the connections.</summary>
+    /// <inheritdoc cref="Publisher.DisposeAsync" path="/exception"/>
     public async ValueTask DisposeAsync()
     {
         IAsyncDisposable[] open;
@@ -233,10 +234,12 @@ public sealed partial class BftClient : IBftClient
         await _disposed.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(_watching, _committees.Directory!.Following).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        await Task.WhenAll(open.Select(one => one.DisposeAsync().AsTask())).ConfigureAwait(false);
+        Task closing = Task.WhenAll(open.Select(one => one.DisposeAsync().AsTask()));
+        await closing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await RemovedJournals.Swept.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _committees.Dispose();
         _ownKey?.Dispose();
+        await closing.ConfigureAwait(false);
     }
 
     private static void ThrowIfIllegal(string? reason, string name)

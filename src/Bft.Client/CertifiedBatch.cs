@@ -1,5 +1,6 @@
 using Bft.Crypto;
 using Bft.Protocol;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
 using Bft.Protocol.Verification;
@@ -48,8 +49,22 @@ public sealed class CertifiedBatch
     /// <exception cref="InvalidOperationException">
     /// The batch's bytes were released. See <see cref="PublisherOptions.KeepReceipts"/>.
     /// </exception>
+    /// <exception cref="SharedChunkException">The receipt would reveal other messages of the same chunk.</exception>
     /// <exception cref="ArgumentException">The batch has no message at one of the positions.</exception>
     public Receipt ToReceipt(params IReadOnlyCollection<int> positions)
+    {
+        if (_hasBody && ChunkTable.TryRead(_batch.Body.Span, MessageCount, _limits.TableBytesMax, out ChunkTable? table))
+        {
+            SharedChunkException.ThrowIfAny(Neighbours.Of(table.Entries, positions));
+        }
+
+        return ToReceiptWithNeighbours(positions);
+    }
+
+    /// <summary>Makes a receipt as <see cref="ToReceipt"/> does, even if it reveals other messages to whoever gets it.</summary>
+    /// <exception cref="InvalidOperationException">The batch's bytes were released.</exception>
+    /// <exception cref="ArgumentException">The batch has no message at one of the positions.</exception>
+    public Receipt ToReceiptWithNeighbours(params IReadOnlyCollection<int> positions)
     {
         if (!_hasBody)
         {
@@ -82,6 +97,10 @@ public readonly record struct PublishedMessage(CertifiedBatch Batch, int Positio
 public readonly struct PublishTicket
 {
     private readonly Task<CertifiedBatch>? _certified;
+    private readonly PendingBatch? _batch;
+
+    internal PublishTicket(PendingBatch batch, int position)
+        : this(batch.Certified, position) => _batch = batch;
 
     internal PublishTicket(Task<CertifiedBatch> certified, int position)
     {
@@ -93,7 +112,18 @@ public readonly struct PublishTicket
     public int Position { get; }
 
     /// <summary>Completes when the message is certified, or fails with a <see cref="PublishException"/>.</summary>
-    public Task<CertifiedBatch> Certified => _certified ?? throw new InvalidOperationException("default(PublishTicket) stands for no message.");
+    public Task<CertifiedBatch> Certified
+    {
+        get
+        {
+            _batch?.IsWatched = true;
+            return Outcome;
+        }
+    }
+
+    /// <summary>The same task, for code that does not pass a failure on to the application.</summary>
+    internal Task<CertifiedBatch> Outcome =>
+        _certified ?? throw new InvalidOperationException("default(PublishTicket) stands for no message.");
 
     /// <summary>
     /// Waits for the certificate and makes the receipt. It needs <see cref="PublisherOptions.KeepReceipts"/>.

@@ -28,29 +28,15 @@ public sealed class ClientReceipts
 
     /// <summary>Returns a message's receipt, or null if the topic has no such message, or no longer has it.</summary>
     /// <exception cref="SubscriptionException">The topic cannot be read.</exception>
-    public async Task<Receipt?> GetAsync(Topic topic, MessagePosition position, CancellationToken cancellationToken = default)
-    {
-        Cursor start = await _client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false);
-        if (start.PositionOf(position.Stream).Next <= position.Sequence)
-        {
-            return null;
-        }
+    /// <exception cref="SharedChunkException">The receipt would reveal other messages of the same chunk.</exception>
+    public async Task<Receipt?> GetAsync(Topic topic, MessagePosition position, CancellationToken cancellationToken = default) =>
+        (await FindBatchAsync(topic, position, cancellationToken).ConfigureAwait(false))?.ToReceipt(position.Index);
 
-        Cursor end = new(topic);
-        end.Set(position.Stream, new CursorPosition(position.Sequence.Following));
-        start.Set(position.Stream, new CursorPosition(position.Sequence));
-        SubscriptionOptions options = new() { StartAt = start, Until = end, KnownEnd = end, ExpectsGaps = true, QueueBytesMax = 1 };
-        Subscription subscription = await _client.SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
-        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
-        {
-            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
-            {
-                return position.Index < batch.Count ? batch.ToReceipt(position.Index) : null;
-            }
-        }
-
-        return null;
-    }
+    /// <summary>Returns a receipt as <see cref="GetAsync"/> does, even if it reveals other messages to whoever gets it.</summary>
+    /// <exception cref="SubscriptionException">The topic cannot be read.</exception>
+    public async Task<Receipt?> GetWithNeighboursAsync(
+        Topic topic, MessagePosition position, CancellationToken cancellationToken = default) =>
+        (await FindBatchAsync(topic, position, cancellationToken).ConfigureAwait(false))?.ToReceiptWithNeighbours(position.Index);
 
     /// <summary>Returns a receipt that also proves that its messages exist by now. Verifiers before 0.4.0 cannot read it.</summary>
     /// <remarks>The client must be their publisher, or a reader of their topic.</remarks>
@@ -68,5 +54,29 @@ public sealed class ClientReceipts
         (StreamHead[] heads, Committee committee) = await UntilStored.ExecuteAsync(
             async token => await calls.GetTimestampAsync(batch, token).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
         return receipt with { Timestamp = heads, Changes = committee.Chain };
+    }
+
+    private async Task<DeliveredBatch?> FindBatchAsync(Topic topic, MessagePosition position, CancellationToken cancellationToken)
+    {
+        Cursor start = await _client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false);
+        if (start.PositionOf(position.Stream).Next <= position.Sequence)
+        {
+            return null;
+        }
+
+        Cursor end = new(topic);
+        end.Set(position.Stream, new CursorPosition(position.Sequence.Following));
+        start.Set(position.Stream, new CursorPosition(position.Sequence));
+        SubscriptionOptions options = new() { StartAt = start, Until = end, KnownEnd = end, ExpectsGaps = true, QueueBytesMax = 1 };
+        Subscription subscription = await _client.SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
+        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+        {
+            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
+            {
+                return position.Index < batch.Count ? batch : null;
+            }
+        }
+
+        return null;
     }
 }

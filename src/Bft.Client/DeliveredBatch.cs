@@ -6,38 +6,38 @@ using Bft.Protocol.Ordering;
 using Bft.Protocol.Receipts;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
-using Bft.Wire;
 
 namespace Bft.Client;
 
-/// <summary>A verified batch with its messages. Its memory is reused when the loop moves on.</summary>
+/// <summary>A verified batch with its messages. It owns their bytes, so it stays valid for as long as it is kept.</summary>
 public sealed class DeliveredBatch
 {
-    private readonly ReceivedBatch _covered;
+    /// <summary>An array of more messages would be a large object, which only a full collection frees.</summary>
+    private const int BlockMessages = 1024;
+
+    private readonly OwnedBody _body;
+    private readonly CertifiedRange _range;
     private readonly ClusterLimits _limits;
     private readonly int[]? _selected; // the positions that match the filter; null without one
-    private DecodedMessage[] _messages;
-    private PooledBuffer? _decompressed;
+    private readonly DecodedMessage[][] _blocks;
+    private DecodedMessage[]? _joined;
 
-    /// <param name="covered">With its body.</param>
+    /// <param name="covered">With its body, which is copied and stays the caller's.</param>
     /// <param name="firstPosition">Messages that this cursor took before.</param>
     /// <param name="isRedelivery">R3.</param>
     /// <param name="limits">The cluster's.</param>
     /// <param name="filter">The subscription's subjects, if it has any.</param>
     internal DeliveredBatch(ReceivedBatch covered, int firstPosition, bool isRedelivery, ClusterLimits limits, SubjectFilter? filter = null)
     {
-        _covered = covered;
+        _body = new OwnedBody(covered.Batch, limits);
+        _range = covered.Range;
         _limits = limits;
+        _blocks = Decode(filter);
+        Cost = ReceiverDriver.CostOf(covered.Batch);
         IsRedelivery = isRedelivery;
-        _messages = ArrayPool<DecodedMessage>.Shared.Rent(Count);
-        if (filter is null)
+        if (filter is not null)
         {
-            DecodedBody.Read(covered.Batch.Statement.Statement.Body, covered.Batch.Body, limits, _messages.AsSpan(0, Count), Rent);
-        }
-        else
-        {
-            DecodedBody.ReadSelected(covered.Batch, filter, limits, _messages.AsSpan(0, Count));
-            _selected = [.. Enumerable.Range(0, Count).Where(position => _messages[position].Error != DecodeError.NotSelected)];
+            _selected = [.. Enumerable.Range(0, Count).Where(position => MessageAt(position).Error != DecodeError.NotSelected)];
         }
 
         FirstPosition = NextSelected(Math.Min(firstPosition, Count));
@@ -46,30 +46,32 @@ public sealed class DeliveredBatch
     /// <summary>U4: a batch of which only the messages of a receipt are left.</summary>
     internal DeliveredBatch(VerifiedReceipt receipt, ClusterLimits limits)
     {
-        _covered = new ReceivedBatch(new VerifiedBatch(receipt.Statement, default, null) { Selection = receipt.Selection }, receipt.Range!);
+        _body = new OwnedBody(new VerifiedBatch(receipt.Statement, default, null) { Selection = receipt.Selection }, limits);
+        _range = receipt.Range!;
         _limits = limits;
         _selected = [.. receipt.Messages.Select(message => message.Position)];
-        _messages = new DecodedMessage[Count];
-        Array.Fill(_messages, new DecodedMessage(default, DecodeError.NotSelected));
+        DecodedMessage[] messages = new DecodedMessage[Count];
+        Array.Fill(messages, new DecodedMessage(default, DecodeError.NotSelected));
         foreach (ProvenMessage message in receipt.Messages)
         {
-            _messages[message.Position] = message.Content;
+            messages[message.Position] = message.Content;
         }
 
+        _blocks = BlocksOf(messages);
         FirstPosition = NextSelected(0);
     }
 
     /// <summary>The stream that the batch belongs to.</summary>
-    public StreamHeader Header => _covered.Batch.Statement.Statement.Header;
+    public StreamHeader Header => Statement.Header;
 
     /// <summary>The batch's position in its stream, from 0.</summary>
-    public Sequence Sequence => _covered.Batch.Sequence;
+    public Sequence Sequence => Statement.Sequence;
 
     /// <summary>The size of the whole batch as it was certified, in bytes.</summary>
-    public int BodyLength => _covered.Batch.Statement.Statement.Body.Length;
+    public int BodyLength => Statement.Body.Length;
 
     /// <summary>The number of messages in the batch.</summary>
-    public int Count => _covered.Batch.Statement.Statement.Body.MessageCount;
+    public int Count => Statement.Body.MessageCount;
 
     /// <summary>
     /// The position of the first unread message. It is above 0 if a commit or an earlier loop stopped inside the batch.
@@ -86,14 +88,18 @@ public sealed class DeliveredBatch
     /// Whether the publisher also signed the same messages in a stream that it abandoned, from which they may have been
     /// delivered.
     /// </summary>
-    public bool IsPossibleRepeat => _covered.Batch.Statement.Statement.Body.IsPossibleRepeat;
+    public bool IsPossibleRepeat => Statement.Body.IsPossibleRepeat;
 
     /// <summary>The certificate that covers the batch. It may be that of a later batch of the stream.</summary>
-    public VerifiedCertificate Certificate => _covered.Range.Certificate;
+    public VerifiedCertificate Certificate => _range.Certificate;
 
     /// <summary>All messages, in the order in which they were published.</summary>
-    /// <remarks>Those that do not match the subscription's subjects have the error <see cref="DecodeError.NotSelected"/>.</remarks>
-    public ReadOnlySpan<DecodedMessage> Messages => _messages.AsSpan(0, Count);
+    /// <remarks>
+    /// Those that do not match the subscription's subjects have the error <see cref="DecodeError.NotSelected"/>. In a batch
+    /// of thousands of messages, the indexer is faster.
+    /// </remarks>
+    public ReadOnlySpan<DecodedMessage> Messages =>
+        _blocks is [var only] ? only : _joined ??= [.. _blocks.SelectMany(block => block)];
 
     /// <summary>The position of the batch's first message in its topic's order, or null if it was not read in order.</summary>
     public OrderPosition? OrderPosition => Placement is null ? null : new OrderPosition(Placement.Position);
@@ -101,30 +107,51 @@ public sealed class DeliveredBatch
     internal Placement? Placement { get; init; }
 
     /// <inheritdoc cref="DeliveryInOrder.CursorSlot"/>
-    internal Slot CursorSlot => Placement?.CursorSlot ?? _covered.Batch.Reference.Slot;
+    internal Slot CursorSlot => Placement?.CursorSlot ?? Statement.Reference.Slot;
 
-    internal ReceivedBatch Covered => _covered;
+    internal BatchStatement Statement => _body.Statement.Statement;
+
+    /// <summary>A new copy of the batch in one piece. Disposing its body's owner gives that memory back to the pool.</summary>
+    internal ReceivedBatch Covered => new(_body.Assemble(), _range);
 
     /// <summary>What the batch follows, which for a stream's first batch may be a link.</summary>
-    internal Ancestor Ancestor => _covered.Batch.Statement.Statement.Ancestor;
+    internal Ancestor Ancestor => Statement.Ancestor;
 
     /// <summary>The messages from the first position on that match the filter.</summary>
     internal int UnreadCount => _selected?.Count(position => position >= FirstPosition) ?? Count - FirstPosition;
 
-    internal long Cost => ReceiverDriver.CostOf(_covered.Batch);
+    internal long Cost { get; }
 
     /// <summary>The message at this position.</summary>
-    public Delivery this[int position] => new(this, position, Messages[position]);
+    public Delivery this[int position] => new(this, position, MessageAt(position));
 
-    /// <summary>Makes a receipt for the messages at these positions, or for all if none is given.</summary>
-    /// <remarks>Call it before the loop moves on. The receipt stays valid afterwards, and proves any <see cref="OrderPosition"/>.</remarks>
+    /// <summary>Makes a receipt for the messages at these positions, or for all that were delivered if none is given.</summary>
+    /// <remarks>It hashes the whole batch once. The receipt proves any <see cref="OrderPosition"/> too.</remarks>
+    /// <exception cref="SharedChunkException">The receipt would reveal other messages. See <see cref="NeighboursOf"/>.</exception>
     /// <exception cref="ArgumentException">The batch has no message at one of the positions.</exception>
     public Receipt ToReceipt(params IReadOnlyCollection<int> positions)
     {
-        // A receipt outlives the pooled body.
-        Receipt receipt = Receipt.Create(_covered.Batch, _covered.Range, _limits, positions) with { Order = Placement?.ToProof() };
-        return Receipt.TryParse(receipt.Encode(), out Receipt? copy, out _) ? copy : throw new InvalidOperationException("A receipt that was just made cannot be read back.");
+        SharedChunkException.ThrowIfAny(NeighboursOf(positions));
+        return ToReceiptWithNeighbours(positions);
     }
+
+    /// <summary>Makes a receipt as <see cref="ToReceipt"/> does, even if it reveals other messages to whoever gets it.</summary>
+    /// <exception cref="ArgumentException">The batch has no message at one of the positions.</exception>
+    public Receipt ToReceiptWithNeighbours(params IReadOnlyCollection<int> positions)
+    {
+        VerifiedBatch whole = _body.Assemble();
+        using IDisposable? pooled = whole.BodyOwner;
+        Receipt receipt = Receipt.Create(whole, _range, _limits, OrSelected(positions)) with { Order = Placement?.ToProof() };
+
+        // The receipt outlives the pooled body.
+        return Receipt.TryParse(receipt.Encode(), out Receipt? copy, out _)
+            ? copy
+            : throw new InvalidOperationException("A receipt that was just made cannot be read back.");
+    }
+
+    /// <summary>Returns the positions of the other messages that share a chunk with these, and so would be in their receipt.</summary>
+    public IReadOnlyList<int> NeighboursOf(params IReadOnlyCollection<int> positions) =>
+        Neighbours.Of(_body.Chunks, OrSelected(positions));
 
     /// <summary>Returns the first position from this one on that matches the filter, or <see cref="Count"/>.</summary>
     internal int NextSelected(int position)
@@ -140,21 +167,37 @@ public sealed class DeliveredBatch
 
     /// <summary>Where a cursor is that took the messages up to and with this position.</summary>
     internal CursorPosition PositionAfter(int position) => NextSelected(position + 1) is var next && next >= Count
-        ? new CursorPosition(CursorSlot.Sequence.Following, _covered.Batch.Digest)
+        ? new CursorPosition(CursorSlot.Sequence.Following, Statement.Digest)
         : new CursorPosition(CursorSlot.Sequence, MessagesTaken: next);
 
-    /// <summary>The enumeration moved on.</summary>
-    internal void GiveBack()
+    private static DecodedMessage[][] BlocksOf(ReadOnlySpan<DecodedMessage> messages)
     {
-        DecodedMessage[] messages = _messages;
-        _messages = [];
-        if (messages.Length > 0)
+        DecodedMessage[][] blocks = new DecodedMessage[(messages.Length + BlockMessages - 1) / BlockMessages][];
+        for (int i = 0; i < blocks.Length; i++)
         {
-            ArrayPool<DecodedMessage>.Shared.Return(messages);
-            _covered.Batch.BodyOwner?.Dispose();
-            _decompressed?.Dispose();
+            int first = i * BlockMessages;
+            blocks[i] = messages.Slice(first, Math.Min(BlockMessages, messages.Length - first)).ToArray();
         }
+
+        return blocks;
     }
 
-    private Memory<byte> Rent(int length) => (_decompressed = PooledBuffer.Rent(length)).Memory;
+    private DecodedMessage[][] Decode(SubjectFilter? filter)
+    {
+        DecodedMessage[] pooled = ArrayPool<DecodedMessage>.Shared.Rent(Count);
+        Span<DecodedMessage> messages = pooled.AsSpan(0, Count);
+        _body.Decode(filter, _limits, messages);
+        DecodedMessage[][] blocks = BlocksOf(messages);
+
+        // The pool would keep the chunks alive.
+        messages.Clear();
+        ArrayPool<DecodedMessage>.Shared.Return(pooled);
+        return blocks;
+    }
+
+    private ref readonly DecodedMessage MessageAt(int position) => ref _blocks[position / BlockMessages][position % BlockMessages];
+
+    /// <summary>R8: a witness may send the whole body to a reader of some subjects, whose receipt must not show the rest.</summary>
+    private IReadOnlyCollection<int> OrSelected(IReadOnlyCollection<int> positions) =>
+        positions is { Count: 0 } && _selected is not null ? _selected : positions;
 }

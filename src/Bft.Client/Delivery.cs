@@ -7,11 +7,10 @@ using Bft.Protocol.Ordering;
 namespace Bft.Client;
 
 /// <summary>One verified message, in the order of its stream.</summary>
+/// <remarks>It stays valid for as long as it is kept, and keeps its whole batch in memory.</remarks>
 /// <param name="Batch">The batch that contains the message.</param>
 /// <param name="Position">The message's position in the batch, from 0.</param>
-/// <param name="Content">
-/// The message or its error. It refers to the batch's memory, which is reused when the loop moves on.
-/// </param>
+/// <param name="Content">The message or its error.</param>
 public readonly record struct Delivery(DeliveredBatch Batch, int Position, DecodedMessage Content)
 {
     /// <summary>The topic of the message.</summary>
@@ -35,7 +34,7 @@ public readonly record struct Delivery(DeliveredBatch Batch, int Position, Decod
     /// <summary>The message's position in its topic's order, or null if it was not read in order.</summary>
     public OrderPosition? OrderPosition => Batch.OrderPosition is { } first ? first with { Index = Position } : null;
 
-    /// <summary>What to keep in order to commit this message after the loop has moved on.</summary>
+    /// <summary>What to keep in order to commit this message later, without keeping its batch in memory.</summary>
     public CommitPoint CommitPoint =>
         new(Batch.CursorSlot.Stream, Batch.PositionAfter(Position)) { Ordered = Batch.Placement is null ? null : MessagePosition };
 

@@ -5,7 +5,7 @@ namespace Bft.Client;
 /// <summary>Reads one topic: first its history, then new messages. Only one loop may read at a time.</summary>
 /// <remarks>
 /// When a witness fails, the subscription moves to another by itself. If it cannot continue, the loop throws a
-/// <see cref="SubscriptionException"/>. A message's memory is reused when the loop moves on, so copy what you keep.
+/// <see cref="SubscriptionException"/>. Deliveries and batches stay valid after the loop has moved on.
 /// </remarks>
 public interface ISubscription : IAsyncEnumerable<Delivery>, IAsyncDisposable
 {
@@ -15,7 +15,7 @@ public interface ISubscription : IAsyncEnumerable<Delivery>, IAsyncDisposable
     /// <summary>The bytes that were received and are not yet consumed, plus 1 KiB for each waiting batch.</summary>
     long WaitingBytes { get; }
 
-    /// <summary>Reads whole batches, which is faster. A batch is valid until the loop moves on.</summary>
+    /// <summary>Reads whole batches, which is faster.</summary>
     /// <remarks>Start at <see cref="DeliveredBatch.FirstPosition"/>, because the messages before it were already read.</remarks>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>
     IAsyncEnumerable<DeliveredBatch> ReadBatchesAsync(CancellationToken cancellationToken = default);

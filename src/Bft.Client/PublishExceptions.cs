@@ -101,6 +101,12 @@ public sealed class PublisherClosedException : PublishException
             : "The witnesses may still certify it, but no journal holds it for the next start."),
         hasJournal);
 
+    internal static PublisherClosedException Dropped(Topic topic) => new(
+        $"The publisher of topic '{topic}' was disposed with messages that are neither certified nor in a journal. Send those "
+        + "again whose tickets have failed without IsKept. Await FlushAsync before you dispose a publisher, or set "
+        + "PublisherOptions.AllowLossOnDispose if you follow every ticket.",
+        isKept: false);
+
     internal static PublisherClosedException Unsigned(Topic topic) =>
         new($"The publisher of topic '{topic}' was closed before the message was sent. Send it again.", isKept: false);
 }

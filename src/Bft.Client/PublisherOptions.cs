@@ -55,11 +55,20 @@ public sealed record PublisherOptions
     public WhenFull WhenFull { get; init; } = WhenFull.Wait;
 
     /// <summary>
-    /// Keeps a batch's bytes while one of its tickets is referenced, so that
+    /// Gives each message a chunk of its own, and keeps a batch's bytes while one of its tickets is referenced, so that
     /// <see cref="PublishTicket.GetReceiptAsync"/> works.
     /// </summary>
     /// <value>The default is false. <see cref="Publisher.PublishAsync"/> can always make a receipt.</value>
     public bool KeepReceipts { get; init; }
+
+    /// <summary>Keeps a batch's bytes for a receipt of all its messages. They share chunks, which is faster and smaller.</summary>
+    /// <value>The default is false. <see cref="KeepReceipts"/> takes precedence.</value>
+    public bool KeepBatchReceipts { get; init; }
+
+    /// <summary>Gives a message that would get a chunk of its own for its receipt a whole batch of its own.</summary>
+    /// <remarks>A receipt names the subjects of all messages in its batch, so set it if you publish for several parties.</remarks>
+    /// <value>The default is false, because a batch for each message is much slower.</value>
+    public bool OwnBatchPerReceipt { get; init; }
 
     /// <summary>
     /// The bytes that may wait for one slow witness. Beyond it, certified batches are dropped from its queue, and it
@@ -82,6 +91,13 @@ public sealed record PublisherOptions
     /// <summary>How long <see cref="Publisher.DisposeAsync"/> waits for messages to be certified.</summary>
     /// <value>From 0 to 1 hour. The default is 5 s.</value>
     public TimeSpan DisposeTimeout { get; init; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// Lets <see cref="Publisher.DisposeAsync"/> drop the messages that are not certified by then, without an exception.
+    /// Set it only if the application follows every ticket.
+    /// </summary>
+    /// <value>The default is false.</value>
+    public bool AllowLossOnDispose { get; init; }
 
     /// <summary>Adds the current activity's W3C trace context to each message, as the headers traceparent and tracestate.</summary>
     /// <value>The default is false, because witnesses and readers can see the headers.</value>

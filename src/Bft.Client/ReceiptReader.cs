@@ -35,7 +35,7 @@ public sealed class ReceiptReader
         _proven.TryGetValue(new Slot(position.Stream, position.Sequence), out BitArray? proven)
         && position.Index < proven.Length && proven[position.Index];
 
-    /// <summary>Returns the next receipt, which is valid until the next call, or null at the end of the file.</summary>
+    /// <summary>Returns the next receipt, or null at the end of the file.</summary>
     /// <exception cref="InvalidDataException">The file is damaged, or the receipt is invalid or repeats a message.</exception>
     public VerifiedReceipt? ReadNext()
     {

@@ -157,7 +157,7 @@ public sealed class Subscription : ISubscription
     public Task CommitUpToAsync(CommitPoint point, CancellationToken cancellationToken = default) =>
         _cursor is null ? Task.CompletedTask : CommitAsync(point.Stream, point.Position, cancellationToken);
 
-    /// <summary>Ends the subscription. A running loop ends after its current batch, which stays valid.</summary>
+    /// <summary>Ends the subscription. A running loop ends after its current batch.</summary>
     /// <remarks>
     /// Messages that were delivered and not committed come again next time, and their batch is marked as a redelivery.
     /// If the loop has ended and all that it delivered is committed, this run causes no mark.
@@ -310,6 +310,7 @@ public sealed class Subscription : ISubscription
                     {
                         Placement = next.Placement,
                     };
+                    next.Covered.Batch.BodyOwner?.Dispose();
                     _taken = _current.FirstPosition;
                     if (_taken < _current.Count)
                     {
@@ -379,7 +380,6 @@ public sealed class Subscription : ISubscription
         {
             _current = null;
             _loop.OnTaken(batch.Cost);
-            batch.GiveBack();
         }
     }
 }

@@ -11,7 +11,7 @@ public sealed class TopicEvent
     {
     }
 
-    /// <summary>The next batch. Its memory is reused after this step.</summary>
+    /// <summary>The next batch.</summary>
     public DeliveredBatch? Batch { get; internal init; }
 
     /// <summary>Batches that are deleted or lost. All before them in their streams have come, and none after them.</summary>

@@ -234,10 +234,16 @@ public sealed partial class MessageBus : IAsyncDisposable
         }
 
         await Encryption.DisposeAsync().ConfigureAwait(false);
-        await Publishers.DisposeAsync().ConfigureAwait(false);
-        if (_ownsClient)
+        try
         {
-            await Client.DisposeAsync().ConfigureAwait(false);
+            await Publishers.DisposeAsync().ConfigureAwait(false);
+        }
+        finally
+        {
+            if (_ownsClient)
+            {
+                await Client.DisposeAsync().ConfigureAwait(false);
+            }
         }
     }
 
@@ -314,7 +320,7 @@ public sealed partial class MessageBus : IAsyncDisposable
         }
 
         Envelope envelope = new() { Type = MessageType.Response, InReplyTo = request.Envelope.Id, Time = Now, IsFailure = isFailure };
-        await SendBackAsync(request, sealer.Wrap(envelope, answer), cancellationToken).ConfigureAwait(false);
+        await SendBackAsync(request, sealer.Wrap(envelope, answer), ReceiptNeed.None, cancellationToken).ConfigureAwait(false);
     }
 
     internal async Task ConfirmAsync(ReceivedMessage message, CancellationToken cancellationToken)
@@ -331,14 +337,16 @@ public sealed partial class MessageBus : IAsyncDisposable
         {
             Message acceptance = new Envelope { Type = MessageType.Control, InReplyTo = message.Envelope.Id, Time = Now }
                 .Wrap(Acceptance.Of(message.Topic.Name, message.Position, message.PublishedHash));
-            await SendBackAsync(message, acceptance, cancellationToken).ConfigureAwait(false);
+
+            // The sender hands its receipt to others, so it must show no other answer.
+            await SendBackAsync(message, acceptance, ReceiptNeed.OwnBatch, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private Task SendBackAsync(ReceivedMessage request, Message answer, CancellationToken cancellationToken) =>
+    private Task SendBackAsync(ReceivedMessage request, Message answer, ReceiptNeed receipt, CancellationToken cancellationToken) =>
         Client.ForeignSenderOf(request.Sender) is null
-            ? Publishers.SendAsync(RepliesTo(request), answer, cancellationToken)
-            : Publishers.SendUnlessClosedAsync(RepliesTo(request), answer, cancellationToken);
+            ? Publishers.SendAsync(RepliesTo(request), answer, receipt, cancellationToken)
+            : Publishers.SendUnlessClosedAsync(RepliesTo(request), answer, receipt, cancellationToken);
 
     private static ReadOptions WithCursor(ReadOptions? options, string name) =>
         (options ?? new ReadOptions()) with { CursorName = options?.CursorName ?? name };

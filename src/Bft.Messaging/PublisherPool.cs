@@ -24,6 +24,7 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
     private readonly Dictionary<Topic, Entry> _newest = []; // bound: publishersMax, and the calls that wait
     private readonly List<Entry> _admitted = []; // bound: publishersMax
     private readonly Queue<Entry> _waiting = new(); // bound: the topics of the calls that wait
+    private readonly List<Publisher> _lossy = []; // closed with a loss that nobody knows of; bound: publishersMax
     private readonly TaskCompletionSource _disposed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _isMakingRoom;
 
@@ -87,12 +88,24 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
 
     /// <summary>Waits for the certificate too, but keeps nothing for a receipt.</summary>
     internal Task SendAsync(Topic topic, Message message, CancellationToken cancellationToken) =>
-        UseAsync(topic, message, CertifyAsync, cancellationToken).AsTask();
+        SendAsync(topic, message, ReceiptNeed.None, cancellationToken);
 
-    /// <summary>Works as <see cref="SendAsync"/> does, but does not wait for a topic that its owner keeps closed.</summary>
+    /// <summary>Waits for the certificate of a message of which its reader may make a receipt.</summary>
+    internal Task SendAsync(Topic topic, Message message, ReceiptNeed receipt, CancellationToken cancellationToken) =>
+        UseAsync(topic, message, (publisher, one, token) => publisher.CertifyAsync(one, receipt, token), cancellationToken).AsTask();
+
+    /// <summary>Waits for the certificate, but not for a topic that its owner keeps closed.</summary>
     internal Task SendUnlessClosedAsync(Topic topic, Message message, CancellationToken cancellationToken) =>
-        UseAsync(topic, message, CertifyUnlessClosedAsync, cancellationToken).AsTask();
+        SendUnlessClosedAsync(topic, message, ReceiptNeed.None, cancellationToken);
 
+    internal Task SendUnlessClosedAsync(Topic topic, Message message, ReceiptNeed receipt, CancellationToken cancellationToken) =>
+        UseAsync(topic, message, (publisher, one, token) => CertifyUnlessClosedAsync(publisher, one, receipt, token), cancellationToken)
+            .AsTask();
+
+    /// <summary>Disposes all publishers.</summary>
+    /// <exception cref="PublishException">
+    /// Messages that <see cref="EnqueueAsync"/> took are neither certified nor in a journal. The pool is closed anyway.
+    /// </exception>
     public async ValueTask DisposeAsync()
     {
         Entry[] open;
@@ -109,17 +122,21 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
         }
 
         await Task.WhenAll(open.Select(entry => entry.Closed.Task)).ConfigureAwait(false);
+        Publisher[] lossy;
+        lock (_gate)
+        {
+            lossy = [.. _lossy];
+            _lossy.Clear();
+        }
+
+        foreach (Publisher publisher in lossy)
+        {
+            publisher.ThrowIfLost();
+        }
     }
 
-    private static async ValueTask<CertifiedBatch> CertifyAsync(
-        Publisher publisher, Message message, CancellationToken cancellationToken)
-    {
-        PublishTicket ticket = await publisher.SendAsync(message, cancellationToken).ConfigureAwait(false);
-        return await ticket.Certified.WaitAsync(cancellationToken).ConfigureAwait(false);
-    }
-
-    private async ValueTask<CertifiedBatch> CertifyUnlessClosedAsync(
-        Publisher publisher, Message message, CancellationToken cancellationToken)
+    private async ValueTask<PublishedMessage> CertifyUnlessClosedAsync(
+        Publisher publisher, Message message, ReceiptNeed receipt, CancellationToken cancellationToken)
     {
         // The stream shows a closing. A message that is sent before that is known would stay in the journal.
         while (publisher is { Stream: null, Completion.IsCompleted: false })
@@ -127,10 +144,10 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
             await Task.Delay(OpeningInterval, cancellationToken).ConfigureAwait(false);
         }
 
-        Task<CertifiedBatch>? sending = null;
+        Task<PublishedMessage>? sending = null;
         while (!IsTopicClosed(publisher))
         {
-            sending ??= CertifyAsync(publisher, message, cancellationToken).AsTask();
+            sending ??= publisher.CertifyAsync(message, receipt, cancellationToken).AsTask();
             await ((Task)sending).WaitAsync(ClosingInterval, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (sending.IsCompleted)
@@ -258,15 +275,20 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
             // A publisher that is closing still holds its journal, and a second one would begin a new stream.
             await entry.Predecessor.ConfigureAwait(false);
             Publisher publisher = await _client.OpenPublisherAsync(entry.Topic, options).ConfigureAwait(false);
-            await using (publisher.ConfigureAwait(false))
+            try
             {
                 entry.OpenedAt = Environment.TickCount64;
                 entry.Opened.SetResult(publisher);
                 await UntilUnusedAsync(entry, publisher).ConfigureAwait(false);
                 if (!IsTopicClosed(publisher))
                 {
-                    await Task.WhenAny(publisher.FlushAsync(), _disposed.Task).ConfigureAwait(false);
+                    await Task.WhenAny(publisher.Settled, _disposed.Task).ConfigureAwait(false);
                 }
+            }
+            finally
+            {
+                await publisher.CloseAsync().ConfigureAwait(false);
+                RememberLoss(publisher);
             }
         }
 #pragma warning disable CA1031 // The callers get the exception.
@@ -284,6 +306,19 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
         }
 
         entry.Closed.SetResult();
+    }
+
+    /// <summary>The application may still look at the tickets, so only the pool's disposal reports a loss.</summary>
+    private void RememberLoss(Publisher closed)
+    {
+        lock (_gate)
+        {
+            _lossy.RemoveAll(publisher => publisher.Loss is null);
+            if (closed.Loss is not null && _lossy.Count < _publishersMax)
+            {
+                _lossy.Add(closed);
+            }
+        }
     }
 
     /// <summary>
@@ -333,6 +368,6 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
         public bool HasFailed =>
             Opened.Task is { IsFaulted: true } or { IsCompletedSuccessfully: true, Result.Completion.IsCompleted: true };
 
-        public bool IsIdle => Users == 0 && Opened.Task.IsCompletedSuccessfully && Opened.Task.Result.FlushAsync().IsCompleted;
+        public bool IsIdle => Users == 0 && Opened.Task.IsCompletedSuccessfully && Opened.Task.Result.Settled.IsCompleted;
     }
 }

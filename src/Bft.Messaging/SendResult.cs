@@ -7,6 +7,7 @@ namespace Bft.Messaging;
 /// <param name="Published">The message. Its receipt proves that it was sent.</param>
 /// <param name="Acceptance">
 /// With <see cref="SendOptions.WaitForAck"/>, the receipt of the recipient's confirmation, which proves offline that the
-/// recipient accepted the message. Otherwise null.
+/// recipient accepted the message. Otherwise null. It is also null if the recipient put other answers into the same
+/// chunk, which the receipt would reveal.
 /// </param>
 public sealed record SendResult(PublishedMessage Published, Receipt? Acceptance);

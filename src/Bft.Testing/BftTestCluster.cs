@@ -79,7 +79,14 @@ public sealed class BftTestCluster : IAsyncDisposable
     {
         while (_opened.TryPop(out IAsyncDisposable? opened))
         {
-            await opened.DisposeAsync().ConfigureAwait(false);
+            try
+            {
+                await opened.DisposeAsync().ConfigureAwait(false);
+            }
+            catch (PublishException)
+            {
+                // Messages that are not certified are lost, as all others are with the cluster.
+            }
         }
 
         await Task.WhenAll(_witnesses.Select(witness => witness.DisposeAsync().AsTask())).ConfigureAwait(false);

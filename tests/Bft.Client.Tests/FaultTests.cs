@@ -215,7 +215,7 @@ public sealed class FaultTests
     {
         await using LocalCluster cluster = new();
         await using BftClient client = cluster.Connect();
-        PublisherOptions options = new() { WhenFull = WhenFull.Fail, DisposeTimeout = TimeSpan.Zero };
+        PublisherOptions options = new() { WhenFull = WhenFull.Fail, DisposeTimeout = TimeSpan.Zero, AllowLossOnDispose = true };
         await using Publisher failing = await client.OpenPublisherAsync(Clients.NewTopic(), options);
         await using Publisher waiting = await client.OpenPublisherAsync(Clients.NewTopic(), options with { WhenFull = WhenFull.Wait });
         Message message = new(new byte[512 * 1024]);

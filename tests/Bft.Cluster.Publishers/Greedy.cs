@@ -35,7 +35,7 @@ internal static class Greedy
             {
                 string folder = Path.Combine(Path.GetDirectoryName(args[0])!, "clients", name);
                 await using BftClient client = BftClient.Connect(new BftClientOptions { Cluster = cluster, KeyFile = Path.Combine(folder, "identity.key") });
-                await using Publisher publisher = await client.OpenPublisherAsync(topic, new PublisherOptions { BatchBytesTarget = batchBytes, KeepJournal = false, DisposeTimeout = TimeSpan.Zero }, over.Token);
+                await using Publisher publisher = await client.OpenPublisherAsync(topic, new PublisherOptions { BatchBytesTarget = batchBytes, KeepJournal = false, DisposeTimeout = TimeSpan.Zero, AllowLossOnDispose = true }, over.Token);
                 Message[] batch = [.. Enumerable.Repeat(new Message(payload), Math.Max(1, batchBytes / payload.Length))];
                 Queue<Task> inFlight = new();
                 while (!over.IsCancellationRequested)

@@ -147,8 +147,8 @@ internal sealed class AuditorSubscription : IAuditorCalls, IReceiverOutputs
 
         DeliveredBatch delivered = new(
             covered, _reader.Take(batch.Reference.Stream, batch.Sequence), isPossibleRepeat, _cluster.Committee.Limits, _driver.Filter);
+        batch.BodyOwner?.Dispose();
         _onBatch(delivered);
-        delivered.GiveBack();
     }
 
     void IReceiverOutputs.Purged(Purge purge) => _until?.OnPurged(purge);

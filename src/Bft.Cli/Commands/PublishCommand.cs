@@ -100,9 +100,10 @@ internal static class PublishCommand
             new PublisherOptions
             {
                 KeepJournal = !session.Get(PublishOptions.NoJournal),
-                KeepReceipts = receipts is not null,
+                KeepBatchReceipts = receipts is not null,
                 Compression = session.Get(PublishOptions.Compress) ? BatchCompression.Lz4 : BatchCompression.None,
                 DisposeTimeout = TimeSpan.Zero,
+                AllowLossOnDispose = true, // The run follows every batch, and says what was not saved.
             },
             session.Interrupted);
         await using PublishRoute route = new(publisher, source.Template, PatternOptions.SendOptionsOf(session));

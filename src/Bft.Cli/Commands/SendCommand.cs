@@ -63,20 +63,25 @@ internal static class SendCommand
             ? await BusConnection.AnswerAsync(connection, wait, bus.SendAsync(recipient, message, options, session.Interrupted))
             : await BusConnection.CertifyAsync(
                 session, connection, session.Get(PublishOptions.Timeout), token => bus.SendAsync(recipient, message, options, token));
+        CommandException.ThrowIf(
+            receipt is not null && options.WaitForAck is not null && sent.Acceptance is null,
+            "the recipient has accepted the message, but no receipt was saved, because it would reveal its other answers. "
+            + "Ask the recipient to upgrade Bft.",
+            ExitCode.Invalid);
         receipt?.Write((sent.Acceptance ?? sent.Published.ToReceipt()).Encode());
         receipt?.Complete();
-        Report(session, recipient, sent);
+        Report(session, recipient, sent, isAccepted: options.WaitForAck is not null);
     }
 
-    private static void Report(Session session, string recipient, SendResult sent)
+    private static void Report(Session session, string recipient, SendResult sent, bool isAccepted)
     {
         string name = PlainText.Escape(recipient);
-        session.Say(sent.Acceptance is null ? $"✓ The message is certified in the inbox of {name}." : $"✓ {name} has accepted the message.");
+        session.Say(isAccepted ? $"✓ {name} has accepted the message." : $"✓ The message is certified in the inbox of {name}.");
         session.Event("sent", fields =>
         {
             fields.WriteString("recipient", recipient);
             MessageJson.WritePosition(fields, sent.Published.MessagePosition);
-            fields.WriteBoolean("accepted", sent.Acceptance is not null);
+            fields.WriteBoolean("accepted", isAccepted);
         });
     }
 }

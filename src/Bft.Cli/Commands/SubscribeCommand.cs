@@ -21,7 +21,7 @@ internal static class SubscribeCommand
             SubscribeOptions.Topic, Options.Cluster, Options.Identity, StartOptions.Ordered, .. StartOptions.All,
             SubscribeOptions.UntilEnd, SubscribeOptions.Cursor, MessageLoop.Count, SubscribeOptions.Subject, SubscribeOptions.Raw,
             SubscribeOptions.Output, MessageLoop.Timeout, SubscribeOptions.Dedupe, SubscribeOptions.LastPerKey,
-            SubscribeOptions.Receipt, .. HostOptions.OfClient,
+            SubscribeOptions.Receipt, SubscribeOptions.RevealNeighbours, .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:
@@ -78,7 +78,8 @@ internal static class SubscribeCommand
         }
 
         SavedReceipts? receipts = session.Get(SubscribeOptions.Receipt) is { } path
-            ? await SavedReceipts.OpenAsync(path, connection.Cluster.Committee, session.Interrupted)
+            ? await SavedReceipts.OpenAsync(
+                path, connection.Cluster.Committee, session.Get(SubscribeOptions.RevealNeighbours), session.Interrupted)
             : null;
         using IRecordOutput output = await MessageOutput.OpenAsync(session, format);
         using MessageWriter writer = new(output, format, connection.Cluster) { Cluster = () => connection.Cluster };

@@ -32,7 +32,7 @@ internal static class VerifyCommand
 
     private static readonly Option<bool> Show = new("--show")
     {
-        Description = "Print the messages, each after it is verified. A large message appears as its parts.",
+        Description = "Print all messages that the file holds, each after it is verified. A large message appears as its parts.",
     };
 
     private static readonly Option<bool> Raw = new("--raw") { Description = "With --show, write only the payloads, byte for byte." };
@@ -188,15 +188,16 @@ internal static class VerifyCommand
     private static void Verify(Session session, ClusterFile cluster, Stream file, MessageWriter? shown)
     {
         ReceiptReader receipts = new(file, cluster.Committee);
-        ReceiptSummary summary = new(receipts, new OrderReport(session, cluster));
+        ReceiptContents contents = new();
+        ReceiptSummary summary = new(receipts, contents, new OrderReport(session, cluster));
         using PayloadComparison? comparison = session.Get(Payload) is { } payload ? new PayloadComparison(payload) : null;
         while (receipts.ReadNext() is { } verified)
         {
             session.Interrupted.ThrowIfCancellationRequested();
             summary.Add(verified, comparison);
-            foreach (ProvenMessage message in shown is null ? [] : verified.Messages)
+            foreach (ProvenMessage message in contents.Add(verified))
             {
-                shown!.Write(ShownMessage.Of(verified, message));
+                shown?.Write(ShownMessage.Of(verified, message));
             }
 
             shown?.Flush();

@@ -40,6 +40,7 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
                 BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge } bad =>
                     (bad.StatusCode, "The file is larger than 32 MiB. Check it with bft verify."),
                 BadHttpRequestException bad => (bad.StatusCode, bad.Message),
+                SharedChunkException => (StatusCodes.Status409Conflict, "The receipt would reveal other messages too."),
                 ArgumentException => (StatusCodes.Status400BadRequest, error.Message),
                 OperationCanceledException => (StatusCodes.Status504GatewayTimeout, "The witnesses did not answer in time."),
                 ObjectDisposedException => (StatusCodes.Status503ServiceUnavailable, "The dashboard has just reloaded its settings. Try again."),
@@ -96,7 +97,8 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
         ("GET", "/api/dead") => await _groups.DeadLettersAsync(request.Query["group"].ToString(), cancellationToken),
         ("GET", "/api/queues") => await QueueViews.PageAsync(client, cancellationToken),
         ("GET", "/api/messages") => await _topics.MessagesAsync(TopicIn(request), CountIn(request), cancellationToken),
-        ("GET", "/api/receipt") => await _topics.ReceiptAsync(TopicIn(request), PositionIn(request), cancellationToken),
+        ("GET", "/api/receipt") => await _topics.ReceiptAsync(
+            TopicIn(request), PositionIn(request), request.Query.ContainsKey("neighbours"), cancellationToken),
         ("GET", "/api/evidence") => await _proofs.EvidenceAsync(cancellationToken),
         ("POST", "/api/verify") => await _proofs.VerifyAsync(request.Body, cancellationToken),
         _ => throw new BadHttpRequestException("There is no such route.", StatusCodes.Status404NotFound),

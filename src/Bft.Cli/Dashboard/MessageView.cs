@@ -14,6 +14,14 @@ internal static class MessageView
 {
     private const int PreviewBytes = 2048;
 
+    /// <summary>Describes a message whose receipt the page offers, which must say what else that receipt reveals.</summary>
+    public static JsonObject Of(in Delivery delivery, ClusterFile cluster)
+    {
+        JsonObject view = Of(ShownMessage.Of(delivery), delivery.Batch.Certificate, cluster);
+        view["neighbours"] = delivery.Batch.NeighboursOf(delivery.Position).Count;
+        return view;
+    }
+
     public static JsonObject Of(in ShownMessage shown, VerifiedCertificate certificate, ClusterFile cluster)
     {
         Message message = shown.Message;

@@ -5,6 +5,7 @@ using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
+using Bft.Protocol.Receipts;
 using Bft.Protocol.Verification;
 
 namespace Bft.Cli.Dashboard;
@@ -53,10 +54,12 @@ internal sealed class ProofViews(BftClient client)
         ReceiptReader receipts = new(file, Cluster.Committee);
         List<JsonObject> shown = []; // bound: MessagesShown
         long count = 0;
+        ReceiptContents contents = new();
         while (receipts.ReadNext() is { } verified)
         {
-            count += verified.Messages.Count;
-            shown.AddRange(verified.Messages.Take(MessagesShown - shown.Count).Select(message =>
+            List<ProvenMessage> held = contents.Add(verified);
+            count += held.Count;
+            shown.AddRange(held.Take(MessagesShown - shown.Count).Select(message =>
                 MessageView.Of(ShownMessage.Of(verified, message), verified.Certificate, Cluster)).ToArray());
         }
 

@@ -52,7 +52,7 @@ internal sealed class SearchStep(string text, ClusterFile cluster)
                 continue;
             }
 
-            JsonObject view = MessageView.Of(ShownMessage.Of(delivery), batch.Certificate, cluster);
+            JsonObject view = MessageView.Of(delivery, cluster);
             view["found"] = new JsonObject { ["field"] = field, ["excerpt"] = excerpt };
             Matches++;
             _shown.Enqueue((delivery.MessagePosition, view), ((long)batch.Sequence.Value - (long)end.Value, index));

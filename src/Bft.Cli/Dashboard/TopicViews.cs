@@ -1,9 +1,9 @@
 using System.Text.Json.Nodes;
 using Bft.Cli.Directories;
-using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Protocol.Model;
+using Bft.Protocol.Receipts;
 using Bft.Protocol.Receiving;
 using Microsoft.AspNetCore.Http;
 
@@ -88,16 +88,14 @@ internal sealed class TopicViews(BftClient client)
         await using Subscription last = await client.SubscribeAsync(topic, new SubscriptionOptions { Tail = count, UntilEnd = true }, cancellationToken);
         await foreach (Delivery delivery in last.WithCancellation(cancellationToken))
         {
-            messages.Add(
-                (new Slot(delivery.Stream, delivery.Sequence),
-                    MessageView.Of(ShownMessage.Of(delivery), delivery.Batch.Certificate, client.Cluster)));
+            messages.Add((new Slot(delivery.Stream, delivery.Sequence), MessageView.Of(delivery, client.Cluster)));
         }
 
         messages.Reverse();
         return await MessageView.ListAsync(client, topic, messages, cancellationToken);
     }
 
-    public async Task<Download> ReceiptAsync(Topic topic, MessagePosition position, CancellationToken cancellationToken)
+    public async Task<Download> ReceiptAsync(Topic topic, MessagePosition position, bool withNeighbours, CancellationToken cancellationToken)
     {
         Cursor start = new(topic), end = new(topic);
         foreach (StreamInfo stream in await client.GetStreamsAsync(topic, null, cancellationToken))
@@ -110,7 +108,8 @@ internal sealed class TopicViews(BftClient client)
         await using Subscription one = await client.SubscribeAsync(topic, new SubscriptionOptions { StartAt = start, Until = end }, cancellationToken);
         await foreach (DeliveredBatch batch in one.ReadBatchesAsync(cancellationToken))
         {
-            return new Download($"{position.Stream.ToString()[..8]}-{position.Sequence}-{position.Index}.receipt", batch.ToReceipt(position.Index).Encode());
+            Receipt receipt = withNeighbours ? batch.ToReceiptWithNeighbours(position.Index) : batch.ToReceipt(position.Index);
+            return new Download($"{position.Stream.ToString()[..8]}-{position.Sequence}-{position.Index}.receipt", receipt.Encode());
         }
 
         throw new BadHttpRequestException("The witnesses do not have this message. Retention may have deleted it.", StatusCodes.Status404NotFound);

@@ -57,7 +57,8 @@ internal sealed class DemoDashboard(Session session, DemoCluster demo)
 
     private static async Task PublishAsync(BftClient client, string topic, TimeSpan pace, Func<int, IEnumerable<Message>> next, CancellationToken stop)
     {
-        await using Publisher publisher = await client.OpenPublisherAsync(topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero }, stop);
+        await using Publisher publisher = await client.OpenPublisherAsync(
+            topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero, AllowLossOnDispose = true }, stop);
         using PeriodicTimer timer = new(pace);
         for (int tick = 0; await timer.WaitForNextTickAsync(stop); tick++)
         {

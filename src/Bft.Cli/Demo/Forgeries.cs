@@ -48,7 +48,7 @@ internal static class Forgeries
         string liar = demo.File.Clients.Single(client => client.Name == DemoCluster.Liar).Key.ToString();
         ClusterFile wishful = ClusterFile.Parse(demo.File.ToYaml().Replace(liar, stranger.PublicKey.ToString(), StringComparison.Ordinal), "the stranger's cluster.yaml");
         await using Publisher publisher = await demo.ConnectAs(keyFile, cluster: wishful)
-            .OpenPublisherAsync(topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero }, cancellationToken);
+            .OpenPublisherAsync(topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero, AllowLossOnDispose = true }, cancellationToken);
         try
         {
             PublishTicket ticket = await publisher.SendAsync(new Message(Encoding.UTF8.GetBytes("a rate from nobody\n")), cancellationToken);

@@ -96,7 +96,7 @@ internal sealed class ExportCheck(Session session, ClusterFile cluster)
         for (int position = 0; position < batch.Count && (shown is not null || comparison is not null); position++)
         {
             shown?.Write(ShownMessage.Of(batch[position]));
-            comparison?.Append(batch.Messages[position].Message.Payload.Span);
+            comparison?.Append(batch[position].Message.Payload.Span);
         }
 
         shown?.Flush();

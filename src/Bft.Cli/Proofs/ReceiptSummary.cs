@@ -10,7 +10,7 @@ using Bft.Protocol.Receipts;
 namespace Bft.Cli.Proofs;
 
 /// <summary>What the receipts of one file prove together.</summary>
-internal sealed class ReceiptSummary(ReceiptReader reader, OrderReport orders)
+internal sealed class ReceiptSummary(ReceiptReader reader, ReceiptContents contents, OrderReport orders)
 {
     private readonly Dictionary<StreamId, StreamHeader> _streams = [];
     private readonly IncrementalHash _digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -83,6 +83,7 @@ internal sealed class ReceiptSummary(ReceiptReader reader, OrderReport orders)
                 fields.WriteString("kind", "receipt");
                 fields.WriteNumber("messages", _messages);
                 fields.WriteNumber("unreadable", _unreadable);
+                contents.Write(fields);
                 fields.WriteNumber("batches", reader.Batches);
                 fields.WriteNumber("bytes", _bytes);
                 fields.WriteString("sha256", sha256);
@@ -118,6 +119,7 @@ internal sealed class ReceiptSummary(ReceiptReader reader, OrderReport orders)
             say($"  Topic {stream.Topic}, published by {author} {stream.Publisher}");
         }
 
+        contents.Say(say);
         authors.Explain(_streams.Values.Select(stream => stream.Publisher), say);
         say($"  Certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses (a quorum is {quorum}).");
         _certifiers.SayWho(cluster, say);

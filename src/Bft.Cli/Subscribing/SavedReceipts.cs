@@ -1,18 +1,26 @@
 using Bft.Cli.Files;
+using Bft.Cli.Output;
 using Bft.Client;
+using Bft.Messaging;
 using Bft.Protocol.Membership;
 
 namespace Bft.Cli.Subscribing;
 
 /// <summary>`bft subscribe --receipt`: appends the receipts of the printed messages to a file, unless it has them already.</summary>
-internal sealed class SavedReceipts(string path, ReceiptReader earlier)
+internal sealed class SavedReceipts(string path, ReceiptReader earlier, bool withNeighbours)
 {
     private const string Action = "write the receipt file";
 
     private readonly List<int> _positions = []; // bound: one batch
+    private readonly HashSet<MessagePosition> _duplicates = []; // the same
     private DeliveredBatch? _batch;
 
-    public static async Task<SavedReceipts> OpenAsync(string path, Committee committee, CancellationToken cancellationToken)
+    /// <summary>The messages that the next receipt would reveal, although nobody has asked for them.</summary>
+    public int Unwanted => withNeighbours || _positions.Count == 0 ? 0 : _batch!.NeighboursOf(_positions)
+        .Select(position => _batch[position].MessagePosition)
+        .Count(position => !earlier.Proves(position) && !_duplicates.Contains(position));
+
+    public static async Task<SavedReceipts> OpenAsync(string path, Committee committee, bool withNeighbours, CancellationToken cancellationToken)
     {
         try
         {
@@ -25,7 +33,7 @@ internal sealed class SavedReceipts(string path, ReceiptReader earlier)
                 cancellationToken.ThrowIfCancellationRequested();
             }
 
-            return new SavedReceipts(path, earlier);
+            return new SavedReceipts(path, earlier, withNeighbours);
         }
         catch (Exception error) when (error is InvalidDataException or NotSupportedException)
         {
@@ -46,9 +54,27 @@ internal sealed class SavedReceipts(string path, ReceiptReader earlier)
         }
     }
 
+    /// <summary>Takes a delivery that is not printed. A duplicate reveals nothing that its first copy has not.</summary>
+    public void Skip(in Delivery delivery)
+    {
+        if (Envelope.Read(delivery.Message, out Envelope envelope) is null && !envelope.IsLarge)
+        {
+            _duplicates.Add(delivery.MessagePosition);
+        }
+    }
+
     /// <summary>Call it before the loop leaves a batch, and before the cursor moves.</summary>
     public async Task SaveAsync()
     {
+        if (Unwanted is > 0 and int unwanted)
+        {
+            throw new CommandException(
+                ExitCode.Invalid,
+                $"the last receipt was not saved, because it would also reveal {Counted.Messages(unwanted)} of the same chunk. "
+                + "Read the whole batch, or accept that with --reveal-neighbours. A cursor has not moved past the batch.");
+        }
+
+        _duplicates.Clear();
         if (_positions.Count == 0)
         {
             return;
@@ -56,7 +82,7 @@ internal sealed class SavedReceipts(string path, ReceiptReader earlier)
 
         try
         {
-            await ReceiptFile.AppendAsync(path, [_batch!.ToReceipt(_positions)], CancellationToken.None);
+            await ReceiptFile.AppendAsync(path, [_batch!.ToReceiptWithNeighbours(_positions)], CancellationToken.None);
             _positions.Clear();
         }
         catch (Exception error) when (FileProblem.Is(error))

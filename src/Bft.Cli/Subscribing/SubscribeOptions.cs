@@ -47,6 +47,11 @@ internal static class SubscribeOptions
         Description = "Add the messages' receipts to this file, for `bft verify`. Give each running reader a file of its own.",
     };
 
+    public static Option<bool> RevealNeighbours { get; } = new("--reveal-neighbours")
+    {
+        Description = "Save a receipt even if it also holds messages that were not printed, because they share a chunk.",
+    };
+
     public static Option<string?> Output { get; } = new("--out", "-o", "--output")
     {
         HelpName = "FILE",

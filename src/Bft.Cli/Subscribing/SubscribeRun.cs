@@ -45,6 +45,10 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
                     writer.Write(ShownMessage.Of(delivery), decoded);
                     receipts?.Add(delivery);
                 }
+                else
+                {
+                    receipts?.Skip(delivery);
+                }
 
                 if (writer.Count >= count || delivery.Position == delivery.Batch.LastPosition)
                 {
@@ -59,7 +63,7 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
 
             await CommitAsync(reader);
         }
-        catch (OperationCanceledException) when (!patience.WasUnwanted)
+        catch (OperationCanceledException) when (!patience.WasUnwanted && receipts is not { Unwanted: > 0 })
         {
             await CommitAsync(reader);
             throw;

@@ -81,10 +81,9 @@ public sealed class ExportReader
 
     internal WaitingProofs Proofs { get; init; } = new();
 
-    /// <summary>Returns the next verified batch, which is valid until the next call, or null at the end.</summary>
+    /// <summary>Returns the next verified batch, or null at the end.</summary>
     public DeliveredBatch? ReadNext()
     {
-        _current?.GiveBack();
         _current = null;
         try
         {

@@ -137,7 +137,7 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
         }
 
         writer.Write(batch);
-        _next.Advance(batch.Covered.Batch.Reference);
+        _next.Advance(batch.Statement.Reference);
     }
 }
 

@@ -50,7 +50,9 @@ public sealed class ExportWriter
     public void Write(DeliveredBatch batch)
     {
         ArgumentNullException.ThrowIfNull(batch);
-        if (batch.Header.Topic != _topic || batch.Covered.Batch.Body.Length != batch.BodyLength)
+        ReceivedBatch covered = batch.Covered;
+        using IDisposable? pooled = covered.Batch.BodyOwner;
+        if (batch.Header.Topic != _topic || covered.Batch.Body.Length != batch.BodyLength)
         {
             throw new ArgumentException("An export takes whole batches of its own topic. Subscribe without subjects.", nameof(batch));
         }
@@ -66,7 +68,7 @@ public sealed class ExportWriter
             _placement = placement;
         }
 
-        Write(batch.Covered);
+        Write(covered);
     }
 
     /// <summary>Writes the table of contents. A file without it counts as truncated.</summary>

@@ -16,7 +16,7 @@ internal sealed class ReceiptFileReader(Stream file)
 
     private long _position;
 
-    /// <summary>The next receipt, valid until the next call; null at the end of the file.</summary>
+    /// <summary>The next receipt, with its own bytes; null at the end of the file.</summary>
     /// <exception cref="InvalidDataException">What stands there is no receipt.</exception>
     public Receipt? Next()
     {
@@ -34,7 +34,7 @@ internal sealed class ReceiptFileReader(Stream file)
         }
 
         int length = Receipt.PrefixLength + (int)rest;
-        if (!TryFill(length) || !Receipt.TryParse(_buffer.AsMemory(0, length), out Receipt? receipt, out _))
+        if (!TryFill(length) || !Receipt.TryParse(_buffer.AsSpan(0, length).ToArray(), out Receipt? receipt, out _))
         {
             throw NoReceipt();
         }

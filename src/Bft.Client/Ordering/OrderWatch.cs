@@ -22,6 +22,10 @@ public sealed class OrderedBatch
     /// <summary>Makes a receipt that also proves the position. Verifiers before 0.4.0 cannot read it.</summary>
     /// <inheritdoc cref="CertifiedBatch.ToReceipt" path="/exception"/>
     public Receipt ToReceipt(params IReadOnlyCollection<int> positions) => _batch.ToReceipt(positions) with { Order = _placement.ToProof() };
+
+    /// <inheritdoc cref="CertifiedBatch.ToReceiptWithNeighbours"/>
+    public Receipt ToReceiptWithNeighbours(params IReadOnlyCollection<int> positions) =>
+        _batch.ToReceiptWithNeighbours(positions) with { Order = _placement.ToProof() };
 }
 
 /// <summary>Follows a topic's order, and tells a publisher its positions. It is thread-safe, and reads no messages.</summary>

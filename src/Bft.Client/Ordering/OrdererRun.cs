@@ -99,7 +99,7 @@ internal sealed class OrdererRun
     {
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         OrderHost host = new(_client, _order, WithoutBodies, ending.Token);
-        PublisherOptions options = new() { KeepJournal = false, DisposeTimeout = TimeSpan.FromSeconds(1) };
+        PublisherOptions options = new() { KeepJournal = false, DisposeTimeout = TimeSpan.FromSeconds(1), AllowLossOnDispose = true };
         Publisher publisher = await _client.OpenPublisherAsync(CutReader.TopicOf(Topic), options, stopping).ConfigureAwait(false);
         await using (((IAsyncDisposable)publisher).ConfigureAwait(false))
         {

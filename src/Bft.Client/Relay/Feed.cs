@@ -173,7 +173,7 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
                     continue;
                 }
 
-                if (!IsNext(batch.Covered.Batch.Statement.Statement))
+                if (!IsNext(batch.Statement))
                 {
                     // Something before it was deleted, and the reader believes that only from heads.
                     return;
@@ -184,7 +184,9 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
                     turn.CancelAfter(Turn);
                 }
 
-                Add(batch.Covered);
+                ReceivedBatch covered = batch.Covered;
+                Add(covered);
+                covered.Batch.BodyOwner?.Dispose();
                 if (behind.TryGetValue(batch.Header.Id, out CredibleStream stream) && NextOf(batch.Header) >= stream.Due)
                 {
                     behind.Remove(batch.Header.Id);

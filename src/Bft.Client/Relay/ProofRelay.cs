@@ -60,21 +60,14 @@ public sealed class ProofRelay(BftClient client) : IDisposable
     /// <summary>Returns a message's receipt, or null if the topic has no such message. It takes its turn with the feeds.</summary>
     /// <exception cref="TooFewAnswersException">Too few witnesses give a timestamp.</exception>
     /// <exception cref="SubscriptionException">The topic cannot be read.</exception>
-    public async Task<Receipt?> GetReceiptAsync(Topic topic, MessagePosition position, bool withTimestamp, CancellationToken cancellationToken)
-    {
-        await Readings.WaitAsync(cancellationToken).ConfigureAwait(false);
-        try
-        {
-            Receipt? receipt = await client.Receipts.GetAsync(topic, position, cancellationToken).ConfigureAwait(false);
-            return receipt is not null && withTimestamp
-                ? await client.Receipts.AddTimestampAsync(receipt, cancellationToken).ConfigureAwait(false)
-                : receipt;
-        }
-        finally
-        {
-            Readings.Release();
-        }
-    }
+    /// <exception cref="SharedChunkException">The receipt would reveal other messages of the same chunk.</exception>
+    public Task<Receipt?> GetReceiptAsync(Topic topic, MessagePosition position, bool withTimestamp, CancellationToken cancellationToken) =>
+        InTurnAsync(() => client.Receipts.GetAsync(topic, position, cancellationToken), withTimestamp, cancellationToken);
+
+    /// <summary>Returns a receipt as <see cref="GetReceiptAsync"/> does, even if it reveals other messages.</summary>
+    public Task<Receipt?> GetReceiptWithNeighboursAsync(
+        Topic topic, MessagePosition position, bool withTimestamp, CancellationToken cancellationToken) =>
+        InTurnAsync(() => client.Receipts.GetWithNeighboursAsync(topic, position, cancellationToken), withTimestamp, cancellationToken);
 
     /// <summary>Call it when all feeds have ended.</summary>
     public void Dispose()
@@ -99,6 +92,22 @@ public sealed class ProofRelay(BftClient client) : IDisposable
         lock (_lock)
         {
             return --topic.Readers == 0 && _topics.Remove(topic.Name);
+        }
+    }
+
+    private async Task<Receipt?> InTurnAsync(Func<Task<Receipt?>> get, bool withTimestamp, CancellationToken cancellationToken)
+    {
+        await Readings.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            Receipt? receipt = await get().ConfigureAwait(false);
+            return receipt is not null && withTimestamp
+                ? await client.Receipts.AddTimestampAsync(receipt, cancellationToken).ConfigureAwait(false)
+                : receipt;
+        }
+        finally
+        {
+            Readings.Release();
         }
     }
 }

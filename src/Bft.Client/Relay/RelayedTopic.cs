@@ -1,4 +1,3 @@
-using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
@@ -108,14 +107,12 @@ internal sealed class RelayedTopic : IAsyncDisposable
         }
     }
 
-    /// <summary>A delivered body goes back to its pool, so whoever keeps a batch needs a copy.</summary>
-    private ReceivedBatch CopyOf(DeliveredBatch delivered)
+    /// <summary>A pooled body can be twice as large as it needs to be, and this one is kept for long.</summary>
+    private static ReceivedBatch CopyOf(DeliveredBatch delivered)
     {
-        VerifiedBatch batch = delivered.Covered.Batch;
-        BatchVerifier verifier = new(delivered.Header.Cluster, _relay.Client.Cluster.Limits, Ed25519.Instance);
-        return verifier.TryVerifyBody(batch.Statement, batch.Body.ToArray(), null, out VerifiedBatch? copy, out _)
-            ? delivered.Covered with { Batch = copy }
-            : throw new InvalidOperationException("The copy of a verified body is invalid.");
+        ReceivedBatch covered = delivered.Covered;
+        using IDisposable? pooled = covered.Batch.BodyOwner;
+        return covered with { Batch = new VerifiedBatch(covered.Batch.Statement, covered.Batch.Body.ToArray(), null) };
     }
 
     private void Add(ReceivedBatch batch)

@@ -17,5 +17,5 @@ internal sealed record GatewayProcess(MessageBus Bus, GatewayOptions Options, Mo
 
     /// <summary>A standby keeps no journal, or it would publish a crashed run's last messages when it takes over days later.</summary>
     public PublisherOptions PublisherOptions { get; } =
-        new() { DisposeTimeout = TimeSpan.FromSeconds(2), KeepJournal = !Options.IsStandby };
+        new() { DisposeTimeout = TimeSpan.FromSeconds(2), KeepJournal = !Options.IsStandby, AllowLossOnDispose = true };
 }

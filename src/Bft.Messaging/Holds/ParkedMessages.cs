@@ -94,7 +94,7 @@ internal sealed class ParkedMessages(BftClient client, Topic source, Topic topic
             {
                 // The originals stay until the copies are certified, so a journal would add nothing.
                 await DisposeAsync().ConfigureAwait(false);
-                PublisherOptions options = new() { KeepJournal = false, DisposeTimeout = TimeSpan.FromSeconds(1) };
+                PublisherOptions options = new() { KeepJournal = false, DisposeTimeout = TimeSpan.FromSeconds(1), AllowLossOnDispose = true };
                 _publisher = await client.OpenPublisherAsync(topic, options, cancellationToken).ConfigureAwait(false);
             }
 

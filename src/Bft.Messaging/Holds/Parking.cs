@@ -32,7 +32,7 @@ internal sealed class Parking(TopicStreams streams, string consumer, ParkedMessa
     {
         try
         {
-            return batch.ToReceipt(positions).Encode();
+            return batch.ToReceiptWithNeighbours(positions).Encode();
         }
         catch (ArgumentException)
         {

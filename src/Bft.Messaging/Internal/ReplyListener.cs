@@ -112,9 +112,9 @@ internal sealed class ReplyListener(MessageBus bus) : IAsyncDisposable
 
         if (expectation?.Accepts(envelope.Type, delivery.Publisher, bus.Client.Cluster) == true)
         {
+            bool hasReceipt = envelope.Type == MessageType.Control && delivery.Batch.NeighboursOf(delivery.Position) is [];
             expectation.Add(new Reply(
-                MessageDecoder.DecodeWhole(bus, delivery),
-                envelope.Type == MessageType.Control ? delivery.Batch.ToReceipt(delivery.Position) : null));
+                MessageDecoder.DecodeWhole(bus, delivery), hasReceipt ? delivery.Batch.ToReceipt(delivery.Position) : null));
             return;
         }
 

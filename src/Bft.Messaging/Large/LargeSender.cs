@@ -1,4 +1,6 @@
 using System.Security.Cryptography;
+using Bft.Client;
+using Bft.Protocol;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
@@ -45,7 +47,10 @@ internal static class LargeSender
 
             Message message = new(buffer.AsMemory(0, count)) { Subject = template.Subject, Key = template.Key };
             Message wrapped = sealer.Wrap(new Envelope { Transfer = envelope.Transfer, Part = part }, message);
-            inFlight.Enqueue((publishers.SendAsync(topic, wrapped, cancellationToken), buffer, length += count));
+
+            // A short last part would otherwise show up in the receipt of a message beside it.
+            ReceiptNeed receipt = count < FormatLimits.ChunkBytesTarget ? ReceiptNeed.OwnChunk : ReceiptNeed.None;
+            inFlight.Enqueue((publishers.SendAsync(topic, wrapped, receipt, cancellationToken), buffer, length += count));
             if (count < partBytes)
             {
                 break;

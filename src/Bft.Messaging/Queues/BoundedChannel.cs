@@ -57,15 +57,18 @@ public sealed class BoundedChannel : IAsyncDisposable
     public Task FlushAsync(CancellationToken cancellationToken = default) => _publisher.FlushAsync(cancellationToken);
 
     /// <summary>Closes the channel, after waiting briefly for messages that are not certified yet.</summary>
+    /// <inheritdoc cref="Publisher.DisposeAsync" path="/exception"/>
     public async ValueTask DisposeAsync()
     {
-        await _publisher.DisposeAsync().ConfigureAwait(false);
+        await _publisher.CloseAsync().ConfigureAwait(false);
         if (!_ending.IsCancellationRequested)
         {
             await _ending.CancelAsync().ConfigureAwait(false);
             await _following.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _ending.Dispose();
         }
+
+        _publisher.ThrowIfLost();
     }
 
     /// <summary>Returns true if the channel is full, with what to wait for before asking again.</summary>
@@ -81,7 +84,7 @@ public sealed class BoundedChannel : IAsyncDisposable
 
             ulong? purged = _client.LastPurgeOf(_publisher.Topic)?.Counter;
             _open.RemoveAll(written => written.Counter <= purged || IsDone(written));
-            change = _open.Find(written => written.Position is null)?.Ticket.Certified ?? change;
+            change = _open.Find(written => written.Position is null)?.Ticket.Outcome ?? change;
             return IsFull();
         }
 
@@ -96,11 +99,11 @@ public sealed class BoundedChannel : IAsyncDisposable
     private sealed record Written(PublishTicket Ticket, bool IsFirst)
     {
         public ulong? Counter =>
-            Ticket.Certified.IsCompletedSuccessfully ? Ticket.Certified.Result.Header.Incarnation.Counter : null;
+            Ticket.Outcome.IsCompletedSuccessfully ? Ticket.Outcome.Result.Header.Incarnation.Counter : null;
 
         /// <summary>It is known once the message is certified.</summary>
-        public MessagePosition? Position => Ticket.Certified.IsCompletedSuccessfully
-            ? new PublishedMessage(Ticket.Certified.Result, Ticket.Position).MessagePosition
+        public MessagePosition? Position => Ticket.Outcome.IsCompletedSuccessfully
+            ? new PublishedMessage(Ticket.Outcome.Result, Ticket.Position).MessagePosition
             : null;
     }
 }

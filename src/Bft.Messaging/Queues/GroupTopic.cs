@@ -72,7 +72,8 @@ internal sealed class GroupTopic : IProgressStore
     {
         // The publisher is this consumer's own, because a new process on its stream shows that the old one is dead.
         _publisher ??= await _client.OpenPublisherAsync(
-            _topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero }, cancellationToken).ConfigureAwait(false);
+            _topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero, AllowLossOnDispose = true }, cancellationToken)
+            .ConfigureAwait(false);
         try
         {
             List<Task> certified = [];

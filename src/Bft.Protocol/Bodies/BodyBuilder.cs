@@ -42,7 +42,10 @@ public sealed class BodyBuilder(ClusterLimits limits, BodyEncoding encoding = Bo
     public string? WhyIllegal(in Message message) => MessageRecord.WhyIllegal(message, limits.MessageBytesMax);
 
     /// <summary>Adds a message (its bytes are copied); false when the batch has no room left for it. An empty batch has room for every legal message.</summary>
-    public bool TryAdd(in Message message)
+    public bool TryAdd(in Message message) => TryAdd(message, hasOwnChunk: false);
+
+    /// <summary>Adds a message, and may give it a chunk of its own, so that its receipt holds no other message.</summary>
+    internal bool TryAdd(in Message message, bool hasOwnChunk)
     {
         int length = MessageRecord.FullLength(message);
         // The most that a message can cost beside its bytes: a chunk of its own.
@@ -54,10 +57,16 @@ public sealed class BodyBuilder(ClusterLimits limits, BodyEncoding encoding = Bo
             return false;
         }
 
-        Chunk chunk = ChunkFor(message.Subject, length);
+        Chunk chunk = hasOwnChunk ? Open(message.Subject) : ChunkFor(message.Subject, length);
         _tableBytes += chunk.Add(message, length, Count);
         _bytes += length;
         Count++;
+        if (hasOwnChunk)
+        {
+            Close(chunk);
+            chunk.Shrink();
+        }
+
         return true;
     }
 
@@ -135,6 +144,11 @@ public sealed class BodyBuilder(ClusterLimits limits, BodyEncoding encoding = Bo
             first.Shrink();
         }
 
+        return Open(subject);
+    }
+
+    private Chunk Open(string subject)
+    {
         Chunk chunk = _spare.TryPop(out Chunk? spare) ? spare : new Chunk();
         chunk.Subject = subject;
         _open.Add(chunk);

@@ -54,7 +54,7 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
         if (!_acks.TryVerify(receipt.Certificate, out VerifiedCertificate? certificate, out reason)
             || !TryStatement(receipt, certificate, out VerifiedStatement? statement, out CertifiedRange? range, out reason)
             || !TryTable(receipt.Table, statement.Statement.Body, out ChunkTable? table, out reason)
-            || !TryMessages(receipt, statement.Statement.Body, table, out ProvenMessage[]? messages, out reason))
+            || !TryMessages(receipt, statement.Statement.Body, table, out ProvenMessage[]? held, out reason))
         {
             return false;
         }
@@ -73,8 +73,11 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
             return false;
         }
 
-        verified = new VerifiedReceipt(statement, certificate, messages)
+        HashSet<int> named = [.. receipt.Positions];
+        ILookup<bool, ProvenMessage> isNamed = held.ToLookup(message => named.Count == 0 || named.Contains(message.Position));
+        verified = new VerifiedReceipt(statement, certificate, [.. isNamed[true]])
         {
+            Neighbours = [.. isNamed[false]],
             Order = order is null ? null : new VerifiedOrder(order),
             OrderPosition = position is { } batch ? new OrderPosition(batch) : null,
             Range = range,
@@ -139,9 +142,9 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
             && table.Entries.Count + 1 == body.ChunkCount;
     }
 
-    private bool TryMessages(Receipt receipt, in BodyDescription body, ChunkTable table, [NotNullWhen(true)] out ProvenMessage[]? proven, out RejectReason reason)
+    private bool TryMessages(Receipt receipt, in BodyDescription body, ChunkTable table, [NotNullWhen(true)] out ProvenMessage[]? held, out RejectReason reason)
     {
-        proven = null;
+        held = null;
         DecodedMessage[] messages = new DecodedMessage[body.MessageCount];
         SortedSet<int> positions = [];
         int last = 0;
@@ -170,7 +173,7 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
             return false;
         }
 
-        proven = [.. (receipt.Positions.Count == 0 ? positions : [.. receipt.Positions]).Select(position => new ProvenMessage(position, messages[position]))];
+        held = [.. positions.Select(position => new ProvenMessage(position, messages[position]))];
         reason = RejectReason.None;
         return true;
     }

@@ -54,6 +54,13 @@ public sealed class VerifiedReceipt
     /// <summary>The proven messages, in position order. There is at least one.</summary>
     public IReadOnlyList<ProvenMessage> Messages { get; }
 
+    /// <summary>The other messages of their chunks, which whoever has the receipt can read too. They are certified as well.</summary>
+    public IReadOnlyList<ProvenMessage> Neighbours { get; internal init; } = [];
+
+    /// <summary>The subjects of the batch's remaining messages, which the receipt names without holding those.</summary>
+    public IEnumerable<string> OtherSubjects => Selection!.Table.Entries.Select(chunk => chunk.Subject)
+        .Except([.. Selection.Chunks.Select(chunk => Selection.Table.Entries[chunk.Index - 1].Subject), ""], StringComparer.Ordinal);
+
     internal CertifiedRange? Range { get; init; }
 
     /// <summary>The receipt's chunks, which are proven to belong to the batch, but match no filter.</summary>

@@ -29,6 +29,32 @@ public sealed class VerifyTests(RunningCluster running)
         Assert.InRange(new FileInfo(receipt).Length, Text.Length, Text.Length * 2);
     }
 
+    [Fact]
+    public async Task A_reader_saves_a_part_of_a_chunk_only_on_request_and_verify_shows_all_of_it()
+    {
+        const string Topic = "verify-neighbours";
+        string receipt = _cluster["neighbours.receipt"];
+        await PublishAsync(Topic);
+
+        // A line may have left in a batch of its own, but one of these two counts ends within a chunk.
+        string[] count = ["--count", "1500"];
+        if ((await _cluster.RunAsync(["subscribe", Topic, .. count, "--receipt", _cluster["whole.receipt"]])).ExitCode == 0)
+        {
+            count = ["--count", "1501"];
+        }
+
+        BftResult refused = await _cluster.RunAsync(["subscribe", Topic, .. count, "--cursor", "c", "--receipt", _cluster["refused.receipt"]]);
+        await _cluster.OkAsync(["subscribe", Topic, .. count, "--receipt", receipt, "--reveal-neighbours"]);
+        BftResult shown = await _cluster.OkAsync("verify", receipt, "--show", "--json");
+
+        Assert.Equal((int)ExitCode.Invalid, refused.ExitCode);
+        Assert.Contains("--reveal-neighbours", refused.Error, StringComparison.Ordinal);
+        int messages = shown.Events[^1].GetProperty("messages").GetInt32();
+        int neighbours = shown.Events[^1].GetProperty("neighbours").GetInt32();
+        Assert.Equal(count[1], $"{messages}");
+        Assert.Equal(messages + neighbours, shown.Events.Count(one => one.GetProperty("event").GetString() == "message"));
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -65,7 +65,7 @@ public sealed class SharedRouteTests
         await cluster.AllAckAsync();
         await using BftClient held = BftClient.Connect(new BftClientOptions { Cluster = cluster.File, Identity = cluster.Publisher, PublishMemory = new PublishMemory(64 * MiB) });
         await using BftClient free = cluster.Connect(cluster.Reader);
-        PublisherOptions impatient = new() { WhenFull = WhenFull.Fail, DisposeTimeout = TimeSpan.Zero };
+        PublisherOptions impatient = new() { WhenFull = WhenFull.Fail, DisposeTimeout = TimeSpan.Zero, AllowLossOnDispose = true };
         List<Publisher> publishers = [];
         for (int i = 0; i < 4; i++)
         {

@@ -14,7 +14,8 @@ namespace Bft.Client.Tests.Publishing;
 [Trait("Category", "CI")]
 public sealed class InquiryTests
 {
-    private static readonly PublisherOptions NoJournal = new() { KeepJournal = false, DisposeTimeout = TimeSpan.FromMilliseconds(300) };
+    private static readonly PublisherOptions NoJournal =
+        new() { KeepJournal = false, DisposeTimeout = TimeSpan.FromMilliseconds(300), AllowLossOnDispose = true };
 
     [Fact]
     public async Task P7_nothing_is_signed_before_n_minus_f_witnesses_have_answered()

@@ -27,7 +27,7 @@ public sealed class SentMessagesTests
         await using LocalCluster stopped = new();
         await using BftClient client = stopped.Connect();
 
-        await using (Publisher publisher = await client.OpenPublisherAsync(topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero }))
+        await using (Publisher publisher = await client.OpenPublisherAsync(topic, new() { DisposeTimeout = TimeSpan.Zero, AllowLossOnDispose = true }))
         {
             for (int i = 0; i < 3; i++)
             {

@@ -28,7 +28,7 @@ public sealed class SubjectTests(SharedCluster shared)
         await foreach (Delivery delivery in subscription.WithCancellation(Clients.Deadline))
         {
             Assert.Equal(expected, BitConverter.ToInt32(delivery.Message.Payload.Span));
-            Assert.True(verifier.TryVerify(delivery.Batch.ToReceipt(delivery.Position), out VerifiedReceipt? receipt, out _));
+            Assert.True(verifier.TryVerify(delivery.Batch.ToReceiptWithNeighbours(delivery.Position), out VerifiedReceipt? receipt, out _));
             Assert.Equal(delivery.Position, Assert.Single(receipt.Messages).Position);
             if ((expected += 100) > 5000)
             {

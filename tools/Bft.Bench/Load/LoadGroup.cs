@@ -78,6 +78,8 @@ internal sealed class LoadGroup : IAsyncDisposable
             opened.Add(await ReceiveAsync(receiving[i / SubscriptionsPerClient], payloads, cancellationToken, common, reading));
         }
 
+        // A run ends with its queues full, and counts what was certified by itself.
+        publishing = (publishing ?? PublisherOptions.Default) with { AllowLossOnDispose = true };
         IEnumerable<Task<Publisher>> opening = Enumerable.Range(0, publishers)
             .Select(index => cluster.Connect(BenchCluster.PublisherName(index)).OpenPublisherAsync(common, publishing, cancellationToken));
         LoadGroup group = new(cluster, receiving[0], await Task.WhenAll(opening), payloads, opened);

@@ -64,7 +64,7 @@ internal sealed class LoadReceiver : IAsyncDisposable
             {
                 long now = Monotonic.Now;
                 long first = _next.GetValueOrDefault(batch.Header.Id);
-                Check(batch.Messages, first);
+                Check(batch, first);
                 _probe?.OnDelivered(first, batch.Count, now);
                 _next[batch.Header.Id] = first + batch.Count;
                 IsOrdered = batch.OrderPosition is not null;
@@ -77,11 +77,11 @@ internal sealed class LoadReceiver : IAsyncDisposable
         }
     }
 
-    private void Check(ReadOnlySpan<DecodedMessage> messages, long first)
+    private void Check(DeliveredBatch batch, long first)
     {
-        for (int i = 0; i < messages.Length; i++)
+        for (int i = 0; i < batch.Count; i++)
         {
-            ReadOnlySpan<byte> payload = messages[i].Message.Payload.Span;
+            ReadOnlySpan<byte> payload = batch[i].Message.Payload.Span;
             if (Payloads.NumberOf(payload) != first + i)
             {
                 throw new LoadFailedException($"Expected message {first + i} but received message {Payloads.NumberOf(payload)}. The witnesses keep only {BenchCluster.RetainBytes >> 30} GiB, so the receiver may have fallen too far behind. Try fewer publishers.");

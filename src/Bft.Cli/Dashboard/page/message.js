@@ -20,6 +20,7 @@ import { facts } from "./parts.js";
  * @property {number[]} signers
  * @property {string} certifiedBatch
  * @property {string} certifiedDigest
+ * @property {number} [neighbours] How many other messages its receipt reveals.
  * @property {{field: string, excerpt: string}} [found] Where a search has found its text.
  */
 
@@ -34,6 +35,10 @@ export function messageView(message, hasReceipt, stored = null) {
   const storedAt = stored && `${stored.isExact ? "" : "by "}${time(stored.time)}`;
   const [stream, batch, index] = message.position.split(":");
   const receipt = `api/receipt?${new URLSearchParams({ topic: message.topic, position: message.position })}`;
+  const download = message.neighbours
+    ? html("a", { class: "button", href: `${receipt}&neighbours`, download: "" },
+      `Download the receipt, which also reveals ${message.neighbours} other message${message.neighbours === 1 ? "" : "s"}`)
+    : html("a", { class: "button", href: receipt, download: "" }, "Download the receipt");
   /** @type {[string, import("./dom.js").Child][]} */
   const fields = [
     ["Payload", html("pre", {}, message.payload)],
@@ -49,7 +54,7 @@ export function messageView(message, hasReceipt, stored = null) {
     ["Position", html("span", { class: "mono" }, `${stream}:${batch}:${index}`)],
     ["Signed by", html("span", {}, ...message.signers.map((signer) => html("span", { class: "tag good" }, `✓ witness ${signer}`)))],
     ["Certificate", html("span", {}, `for batch ${message.certifiedBatch} `, html("span", { class: "mono muted" }, message.certifiedDigest))],
-    ["Receipt", hasReceipt && html("a", { class: "button", href: receipt, download: "" }, "Download the receipt")],
+    ["Receipt", hasReceipt && download],
   ];
   return html(
     "details", {},

@@ -38,6 +38,7 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
     private BodyBuilder _builder = NewBuilder(limits, options);
     private PendingBatch? _pending;
     private PendingBatch? _last;
+    private volatile PendingBatch? _lastUnawaited;
     private Exception? _closed;
     private volatile int _count; // messages in the batch that is being filled
     private bool _wasRow; // the last batch had more than one
@@ -53,6 +54,9 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
             }
         }
     }
+
+    /// <summary>The batch of the last message whose call returned without waiting for the certificate.</summary>
+    public PendingBatch? LastUnawaited => _lastUnawaited;
 
     /// <summary>Whether the open batch has a message.</summary>
     public bool IsFilling => _count > 0;
@@ -77,10 +81,11 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
 
     /// <exception cref="ArgumentException">No batch of this cluster can hold the message.</exception>
     /// <exception cref="PublishException">The publisher has ended.</exception>
-    public AddOutcome TryAdd(in Message message, bool keepBody, out PublishTicket ticket) => TryAdd(message, keepBody, out ticket, out _);
+    public AddOutcome TryAdd(in Message message, bool keepBody, out PublishTicket ticket) =>
+        TryAdd(message, new Sending(keepBody ? ReceiptNeed.KeptBatch : ReceiptNeed.None), out ticket, out _);
 
     /// <summary>Also gives the batch that took the message, or null if there was no room.</summary>
-    public AddOutcome TryAdd(in Message message, bool keepBody, out PublishTicket ticket, out PendingBatch? batch)
+    public AddOutcome TryAdd(in Message message, Sending sending, out PublishTicket ticket, out PendingBatch? batch)
     {
         (ticket, batch) = (default, null);
         if (WhyIllegal(message) is { } reason)
@@ -92,6 +97,7 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
         {
             if (_closed is not null)
             {
+                _lastUnawaited?.IsWatched = true;
                 throw _closed;
             }
 
@@ -102,7 +108,9 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
 
             bool isFirst = _pending is null;
             int position = _builder.Count;
-            if (!_builder.TryAdd(message))
+            bool hasOwnChunk = sending.Receipt == ReceiptNeed.OwnChunk;
+            bool hasOwnBatch = sending.Receipt == ReceiptNeed.OwnBatch;
+            if ((hasOwnBatch && !isFirst) || !_builder.TryAdd(message, hasOwnChunk))
             {
                 Seal();
                 if (_full.Count >= options.WaitingBatchesMax)
@@ -113,12 +121,17 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
                 // An empty batch has room for every legal message.
                 isFirst = true;
                 position = 0;
-                _builder.TryAdd(message);
+                _builder.TryAdd(message, hasOwnChunk);
             }
 
             batch = _pending ??= _last = new PendingBatch(GiveBack);
-            _pending.IsBodyKept |= keepBody;
-            ticket = new PublishTicket(_pending.Certified, position);
+            _pending.IsBodyKept |= sending.Receipt != ReceiptNeed.None;
+            if (!sending.IsAwaited)
+            {
+                _lastUnawaited = _pending;
+            }
+
+            ticket = new PublishTicket(_pending, position);
             _count = _pending.MessageCount = position + 1;
             int length = _builder.BodyLength;
             if (length - _pending.HeldBytes >= HeldStep)
@@ -127,7 +140,7 @@ internal sealed class BatchFiller(ClusterLimits limits, PublisherOptions options
             }
 
             // Before another message like these would take it above: a body just above a power of two takes the memory of the next.
-            bool isFull = length + (length / _builder.Count) > FullBytes;
+            bool isFull = hasOwnBatch || length + (length / _builder.Count) > FullBytes;
             if (isFull)
             {
                 Seal();

@@ -14,6 +14,9 @@ internal sealed class PendingBatch(Action<PendingBatch> onOver)
     /// <summary>Somebody may ask for a receipt, so the body is kept. Written before the batch is sealed.</summary>
     public bool IsBodyKept { get; set; }
 
+    /// <summary>Whether the application has asked how it ends, and so learns if its publisher fails.</summary>
+    public bool IsWatched { get; set; }
+
     /// <summary>What it holds of its publisher's share. Unit: bytes. Written before the batch is sealed.</summary>
     public int HeldBytes { get; set; }
 

@@ -266,6 +266,20 @@ internal sealed class PublisherLoop : IPublisherOutputs
         }
     }
 
+    /// <summary>Signs what is queued, as far as the stream's window allows (P4), so that the journal has it at the end.</summary>
+    public async Task SignQueuedAsync()
+    {
+        TaskCompletionSource signed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        await PostAsync(Sign, CancellationToken.None).ConfigureAwait(false);
+        await Task.WhenAny(signed.Task, Completion).ConfigureAwait(false);
+
+        void Sign(PublisherDriver driver)
+        {
+            Fill(isEnding: true);
+            signed.SetResult();
+        }
+    }
+
     /// <summary>There is something to take from the filler.</summary>
     public void Wake()
     {
@@ -375,9 +389,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
     }
 
     /// <summary>Seals batches: full ones at once, another when it may leave (P4 is the end of it).</summary>
-    private void Fill()
+    private void Fill(bool isEnding = false)
     {
-        while (_filler.TryTake(MayLeaveUnfilled(), _fits, out FilledBatch filled))
+        while (_filler.TryTake(isEnding || MayLeaveUnfilled(), _fits, out FilledBatch filled))
         {
             _leftAt = Stopwatch.GetTimestamp();
             _handOver.OnBatch(Now);
