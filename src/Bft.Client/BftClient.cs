@@ -161,6 +161,11 @@ public sealed partial class BftClient : IBftClient
         {
             CursorStore? saved = cursor is { Store.IsNew: false } ? cursor.Store : null;
             SavedCursors.RequireSameKind(saved, topic, chosen);
+            if (cursor is { Store.IsNew: true })
+            {
+                Cursor end = await Cursors.AcceptEarlierGapsAsync(cursor.Store, topic, chosen, either.Token).ConfigureAwait(false);
+                chosen = chosen with { EndWhenBegun = end };
+            }
 
             // The application has not asked for the directory's calls, so it does not hear of them.
             Action<ClientNotice> notify = topic != ClusterDirectory.Topic ? Notify : notice =>

@@ -168,7 +168,7 @@ public sealed class DeliveredBatch
     /// <summary>Where a cursor is that took the messages up to and with this position.</summary>
     internal CursorPosition PositionAfter(int position) => NextSelected(position + 1) is var next && next >= Count
         ? new CursorPosition(CursorSlot.Sequence.Following, Statement.Digest)
-        : new CursorPosition(CursorSlot.Sequence, MessagesTaken: next);
+        : new CursorPosition(CursorSlot.Sequence, Statement.Digest, MessagesTaken: next);
 
     private static DecodedMessage[][] BlocksOf(ReadOnlySpan<DecodedMessage> messages)
     {

@@ -1,7 +1,9 @@
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Storage;
+using Bft.Wire.Frames;
 using Cursor = Bft.Protocol.Receiving.Cursor;
+using CursorPosition = Bft.Protocol.Receiving.CursorPosition;
 
 namespace Bft.Client;
 
@@ -79,14 +81,70 @@ public sealed class SavedCursors
         ArgumentNullException.ThrowIfNull(to);
         string name = to.CursorName ?? throw new ArgumentException("Set CursorName to the cursor that is to be reset.", nameof(to));
         Cursor start = await _client.FindStartAsync(topic, to, cancellationToken).ConfigureAwait(false) ?? new Cursor(topic);
-        await Task.Run(
-            () =>
+        using CursorFile cursor = await Task.Run(() => Open(topic, name, to.ToFilter()), cancellationToken).ConfigureAwait(false);
+        RequireSameKind(cursor.Store, topic, to);
+        await AcceptEarlierGapsAsync(cursor.Store, topic, to, cancellationToken).ConfigureAwait(false);
+        await Task.Run(() => cursor.Reset(start, to.Ordered), cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Lets a cursor go on without the unread messages that retention or a restore has taken by now.</summary>
+    /// <remarks>The cursor does not move, so it misses nothing that is kept. A later gap stops it again.</remarks>
+    /// <returns>The unread batches that retention has deleted, and that were not accepted before.</returns>
+    /// <exception cref="ArgumentException">There is no such cursor.</exception>
+    /// <exception cref="CursorInUseException">A subscription is using the cursor.</exception>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
+    public async Task<IReadOnlyList<SlotsSkipped>> AcceptGapsAsync(
+        Topic topic, string name, IReadOnlyList<string>? subjects = null, CancellationToken cancellationToken = default)
+    {
+        await _client.RequireReadableAsync(topic, cancellationToken).ConfigureAwait(false);
+        if (Read(topic, name, subjects) is null)
+        {
+            throw new ArgumentException($"There is no cursor '{name}' for topic '{topic}' and these subjects.", nameof(name));
+        }
+
+        using CursorFile cursor = await Task.Run(() => Open(topic, name, FilterOf(subjects)), cancellationToken).ConfigureAwait(false);
+        CursorStore store = cursor.Store;
+        List<SlotsSkipped> gaps = [];
+        foreach (StreamFigures stream in await ListStreamsAsync(topic, cancellationToken).ConfigureAwait(false))
+        {
+            Sequence first = new(Math.Max(store.Cursor.PositionOf(stream.Stream).Next.Value, store.AcceptedFloorOf(stream.Stream).Value));
+            if (first < stream.Start)
             {
-                using CursorFile cursor = Open(topic, name, to.ToFilter());
-                RequireSameKind(cursor.Store, topic, to);
-                cursor.Reset(start, to.Ordered);
-            },
-            cancellationToken).ConfigureAwait(false);
+                gaps.Add(new SlotsSkipped(stream.Stream, first, stream.Start));
+                store.AcceptGap(stream.Stream, stream.Start);
+            }
+        }
+
+        store.AcceptRestores(_client.Cluster.Committee.Restores.Count);
+        await Task.Run(store.SaveGaps, cancellationToken).ConfigureAwait(false);
+        return gaps;
+    }
+
+    /// <summary>R12: what is gone when a cursor begins is no loss to it, unless it was told to begin right there.</summary>
+    /// <returns>The end of each stream whose gap was looked for.</returns>
+    internal async Task<Cursor> AcceptEarlierGapsAsync(
+        CursorStore store, Topic topic, SubscriptionOptions start, CancellationToken cancellationToken)
+    {
+        Cursor end = new(topic);
+        try
+        {
+            bool hasHistory = start is { From: StartFrom.Earliest, Ordered: false };
+            foreach (StreamFigures stream in hasHistory ? await ListStreamsAsync(topic, cancellationToken).ConfigureAwait(false) : [])
+            {
+                if (start.StartAt is null || start.StartAt.PositionOf(stream.Stream) == default)
+                {
+                    store.AcceptGap(stream.Stream, stream.Start);
+                    end.Set(stream.Stream, new CursorPosition(stream.End));
+                }
+            }
+        }
+        catch (TooFewAnswersException)
+        {
+            // Reading needs fewer witnesses than a listing. The cursor begins all the same, and stops at any gap.
+        }
+
+        store.AcceptRestores(_client.Cluster.Committee.Restores.Count);
+        return end;
     }
 
     /// <summary>O7: an ordered cursor holds a position in the order, and any other holds one for each stream.</summary>
@@ -127,6 +185,9 @@ public sealed class SavedCursors
     }
 
     private static SubjectFilter? FilterOf(IReadOnlyList<string>? subjects) => subjects is null ? null : new SubjectFilter(subjects);
+
+    private async Task<StreamFigures[]> ListStreamsAsync(Topic topic, CancellationToken cancellationToken) =>
+        (await _client.ListAsync(new QueryFrame { Topic = topic }, cancellationToken).ConfigureAwait(false)).MergeStreams();
 
     private string FolderOf(Topic topic, string name, SubjectFilter? filter) =>
         _client.OwnFolder(key => DataFolders.CursorOf(

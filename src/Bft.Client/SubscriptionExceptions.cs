@@ -37,6 +37,7 @@ public sealed class ForkException(Topic topic, Fork fork, IReadOnlyList<Verified
     + "cluster tolerates, or have been restored from backups. "
     + (evidence.Count > 0 ? $"Save the evidence, which names {evidence.Count} of them. "
         : fork.First is null ? "This reader has kept only the digest of the earlier batch, so it has no evidence. "
+            + "After a restore, a reset of its cursor lets it read what was published since. "
         : "The two certificates prove nothing against a single witness. ")
     + "Stop using the cluster until its operators have investigated.")
 {

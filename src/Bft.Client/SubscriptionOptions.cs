@@ -71,7 +71,14 @@ public sealed record SubscriptionOptions
     /// <value>The default is null, which delivers all messages.</value>
     public IReadOnlyList<string>? Subjects { get; init; }
 
-    /// <summary>Is told of messages that retention has deleted before this subscription could read them.</summary>
+    /// <summary>Goes on when retention or a restore has taken messages that this reader has not read, and so loses them.</summary>
+    /// <remarks>A subscription with neither a <see cref="CursorName"/> nor <see cref="StartAt"/> always goes on.</remarks>
+    /// <value>
+    /// The default is false: the loop throws <see cref="CursorGapException"/> or <see cref="CursorAheadException"/>.
+    /// </value>
+    public bool AllowGaps { get; init; }
+
+    /// <summary>Is told of the deleted messages that this subscription skips.</summary>
     /// <remarks>It is called on any thread, and must not block or throw. The client's own handler is told as well.</remarks>
     public Action<SlotsSkipped>? OnSkipped { get; init; }
 
@@ -137,6 +144,12 @@ public sealed record SubscriptionOptions
 
     /// <summary>A remote party has chosen the start, so a wrong one must not make this client warn (R10).</summary>
     internal bool HasForeignStart { get; init; }
+
+    /// <summary>R12: whether a saved position is guarded. The readers that are left out handle gaps themselves.</summary>
+    internal bool StopsAtGaps => !(AllowGaps || IsFollowed || ExpectsGaps || IsTailSearch || IsEndSearch);
+
+    /// <summary>R12: for a new cursor, the end of each stream that it reads from the oldest batch on.</summary>
+    internal Cursor? EndWhenBegun { get; init; }
 
     internal IReadOnlyList<UnconfirmedTip> UnconfirmedTips { get; init; } = [];
 

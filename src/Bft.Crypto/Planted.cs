@@ -157,6 +157,7 @@ public static class Planted
         new("purged-link-awaited", "a witness waits for the purged target of a link"),
         new("reader-awaits-purged-link", "a receiver waits for the target of a link that it knows to be purged"),
         new("reader-stuck-after-purge", "a purge does not release the streams that wait for a purged one"),
+        new("cursor-passes-second-gap", "a cursor that has accepted one gap in a stream skips the later ones too"),
         new("false-link-spoils-exports", "a publisher's link with a wrong digest makes a true export invalid"),
         new("cursor-shrinks-on-one-word", "a receiver forgets a stream that one witness does not know"),
         new("restore-closes-nothing", "streams go on after a restore from backups"),

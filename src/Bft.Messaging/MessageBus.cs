@@ -217,7 +217,7 @@ public sealed partial class MessageBus : IAsyncDisposable
     public IAsyncEnumerable<ReceivedMessage> ServeAsync(string? topic = null, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
         Read(
             topic is null ? null : new Topic(topic),
-            WithCursor(options, ServeCursor),
+            WithCursor(options, ServeCursor) with { AllowGaps = true }, // The sender of a deleted request gets a timeout.
             message => IsRequest(message) && CanAnswer(message),
             cancellationToken);
 

@@ -39,6 +39,9 @@ public sealed record ReadOptions
     /// <summary>Whether to deliver messages that have expired.</summary>
     public bool IncludeExpired { get; init; }
 
+    /// <inheritdoc cref="SubscriptionOptions.AllowGaps"/>
+    public bool AllowGaps { get; init; }
+
     /// <inheritdoc cref="SubscriptionOptions.OnSkipped"/>
     public Action<SlotsSkipped>? OnSkipped { get; init; }
 }

@@ -25,7 +25,15 @@ public sealed class PositionTests : ClusterTest
         position.Set(missing.Stream, new CursorPosition(missing.Sequence.Following));
         foreach (bool untilEnd in (bool[])[true, false])
         {
-            await using Subscription ahead = await bob.SubscribeAsync(topic, new() { StartAt = position, UntilEnd = untilEnd }, Limit);
+            SubscriptionOptions options = new() { StartAt = position, UntilEnd = untilEnd };
+            CursorAheadException stopped = await Assert.ThrowsAsync<CursorAheadException>(async () =>
+            {
+                await using Subscription guarded = await bob.SubscribeAsync(topic, options, Limit);
+                await guarded.FirstAsync(Limit);
+            });
+            Assert.Equal([missing], stopped.Batches);
+
+            await using Subscription ahead = await bob.SubscribeAsync(topic, options with { AllowGaps = true }, Limit);
             Assert.Equal([missing], (await reports.Reader.ReadAsync(Limit)).Batches);
         }
 

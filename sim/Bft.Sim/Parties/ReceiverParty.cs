@@ -24,6 +24,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     private readonly SortedSet<long> _untaken = []; // the deliveries, by the time at which each is taken
     private readonly Queue<(long After, Purge Purge)> _purges = new();
     private readonly HashSet<StreamId> _servedStreams = [];
+    private readonly Dictionary<StreamId, Sequence> _acceptedFloors = []; // by its operator, in all its lives
     private ReceiverDriver _driver = null!;
     private Committee _known = cluster.Committee;
     private ReceiverValidator _validator = null!;
@@ -32,6 +33,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     private long _takeAt;
     private long _fullSince;
     private bool _wasSlow;
+    private bool _isStopping;
 
     public Topic Topic { get; } = topic;
 
@@ -66,6 +68,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
 
     protected override void OnCrash()
     {
+        _isStopping = false;
         _calls.Clear();
         _unread.Clear();
         _untaken.Clear();
@@ -219,6 +222,11 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
 
     void IReceiverOutputs.Deliver(ReceivedBatch covered, bool isPossibleRepeat)
     {
+        if (_isStopping)
+        {
+            throw new InvalidOperationException("The receiver delivered a batch after it had stopped (R12).");
+        }
+
         if (_wasSlow)
         {
             _wasSlow = false;
@@ -286,6 +294,29 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         }
     }
 
+    void IReceiverOutputs.Stopped(SubscriptionException reason)
+    {
+        if (_isStopping)
+        {
+            return;
+        }
+
+        _isStopping = true;
+        if (reason is CursorGapException { Gap: var gap })
+        {
+            if (gap.Floor <= _acceptedFloors.GetValueOrDefault(gap.Stream) && _cursor.AcceptedFloorOf(gap.Stream) >= gap.Floor)
+            {
+                throw new InvalidOperationException($"The cursor stopped at {gap}, which was accepted (R12).");
+            }
+
+            _acceptedFloors[gap.Stream] = new Sequence(Math.Max(gap.Floor.Value, _acceptedFloors.GetValueOrDefault(gap.Stream).Value));
+            _cursor.AcceptGap(gap.Stream, gap.Floor);
+            _cursor.SaveGaps();
+        }
+
+        After(1, () => Cluster.Faults.OnStopped(this, reason.GetType().Name));
+    }
+
     void IReceiverOutputs.Refused(string why, bool isOutOfCalls)
     {
         if (Cluster.Access.MayRead(Id, Topic))
@@ -306,6 +337,11 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         }
         else if (notice is SlotsSkipped skipped)
         {
+            if (Cluster.Plan.StopsAtGaps && skipped.Floor > _acceptedFloors.GetValueOrDefault(skipped.Stream))
+            {
+                throw new InvalidOperationException($"The cursor passed {skipped}, which nobody has accepted (R12).");
+            }
+
             Cluster.Checks.ForEach(check => check.OnSkipped(Id, new Skipped(skipped.Stream, skipped.First, skipped.Floor) { IsLost = skipped.IsLost }));
         }
         else if (notice is PositionBeyondEnd position)

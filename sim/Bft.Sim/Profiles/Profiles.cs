@@ -24,6 +24,8 @@ internal static class Profiles
 
     public const string Restores = "restores";
 
+    public const string Gaps = "gaps";
+
     public const string BeyondF = "beyond-f";
 
     /// <summary>In the order of --help.</summary>
@@ -44,6 +46,7 @@ internal static class Profiles
         (Proofs, "an auditor exports topics, which admins purge or make append-only, under the faults of other profiles"),
         (UntilDone, "topics keep messages for consumers, and disks fill, under the faults of other profiles"),
         (Restores, "all witnesses are restored from snapshots of different times, also between changes of committee"),
+        (Gaps, "cursors stop where retention or a restore has taken unread batches, until that is accepted"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
         (Groups, "consumer groups with crashes, stalls, retention and failing jobs; no witnesses are simulated"),
         (Gateways, "gateways that take over from each other, with crashes, stalls, partitions, wrong clocks and liars"),
@@ -90,6 +93,11 @@ internal static class Profiles
         if (name == UntilDone)
         {
             return Extras.Consumers(RetentionPolicies(lot, DrawSmall(lot, seed)));
+        }
+
+        if (name == Gaps)
+        {
+            return (seed % 4 == 0 ? Draw(Restores, seed) : RetentionPolicies(lot, DrawSmall(lot, seed))) with { StopsAtGaps = true };
         }
 
         if (name == Restores)

@@ -150,7 +150,7 @@ internal sealed class AuditorParty(SimulatedCluster cluster, int id, string name
     private Task AuditAsync(Lot lot)
     {
         Topic topic = lot.Of(Cluster.Topics);
-        SubscriptionOptions options = new() { UntilEnd = true, Subjects = lot.Below(3) > 0 ? lot.Of(Filters) : null };
+        SubscriptionOptions options = new() { UntilEnd = true, AllowGaps = true, Subjects = lot.Below(3) > 0 ? lot.Of(Filters) : null };
         long agoMs = lot.Between(0, lot.Of([500, 3_000, 20_000]));
         Checker.OnBegin(topic);
         return lot.Below(8) switch

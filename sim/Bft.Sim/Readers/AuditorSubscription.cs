@@ -151,6 +151,8 @@ internal sealed class AuditorSubscription : IAuditorCalls, IReceiverOutputs
         _onBatch(delivered);
     }
 
+    void IReceiverOutputs.Stopped(SubscriptionException reason) => throw new InvalidOperationException(reason.Message);
+
     void IReceiverOutputs.Purged(Purge purge) => _until?.OnPurged(purge);
 
     void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => _cluster.Checks.ForEach(check => check.OnForked(_auditor.Id, fork));

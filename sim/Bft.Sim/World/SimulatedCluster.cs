@@ -63,7 +63,7 @@ internal sealed partial class SimulatedCluster : RunFacts
             this, [.. ofDirectory.Select(party => _signers[party])], spare => NewSigner((2 * OutsiderNumber) + spare));
         NodeLimits = ClusterSetup.NodeLimitsOf(plan);
         Overheard = new Overheard(Committee.Cluster);
-        SubscriptionOptions = SubscriptionOptions.Default with { QueueBytesMax = plan.QueueBytes };
+        SubscriptionOptions = SubscriptionOptions.Default with { QueueBytesMax = plan.QueueBytes, AllowGaps = !plan.StopsAtGaps };
         Network = new SimulatedNetwork(simulation, plan, new FrameText(Committee.Cluster)) { Route = RouteTo };
         Faults = new FaultDirector(this);
         for (int i = 0; i < plan.Topics; i++)

@@ -32,6 +32,10 @@ internal static class CursorsCommand
             {
                 Takes = [TopicName, Name, Subject, StartOptions.Ordered, .. StartOptions.All, .. Client],
             },
+            new Subcommand("accept-gaps", "Let a cursor go on without the unread messages that are gone by now.", AcceptGapsAsync)
+            {
+                Takes = [TopicName, Name, Subject, .. Client],
+            },
             .. Subcommand.Renamed("remove", "delete", name => new Subcommand(name, "Remove a cursor. The topic's messages stay.", DeleteAsync)
             {
                 Takes = [TopicName, Name, Subject, .. Client],
@@ -43,6 +47,7 @@ internal static class CursorsCommand
               bft cursors
               bft cursors reset orders ledger --since 1h
               bft cursors reset orders ledger --from latest
+              bft cursors accept-gaps orders ledger
               bft cursors remove orders ledger
 
             Cursors are files on this machine, next to the identity's key or in --data. A cursor that a subscriber is using
@@ -104,6 +109,27 @@ internal static class CursorsCommand
         await bus.ResetCursorAsync(topic, await StartOptions.WithPositionsAsync(session, connection, topic, to), session.Interrupted);
         session.Say($"✓ The cursor '{name}' of topic '{topic}' is reset.");
         WriteJson(session, "reset", new SavedCursor(topic, name, to.Subjects, DateTimeOffset.UtcNow));
+    }
+
+    private static async Task AcceptGapsAsync(Session session)
+    {
+        await using Connection connection = Open(session);
+        Topic topic = connection.TopicToRead(session.Get(TopicName));
+        string name = session.Get(Name);
+        IReadOnlyList<string>? subjects = SubjectsOf(session, connection, topic, name);
+        if (connection.Client.Cursors.Read(topic, name, subjects) is null)
+        {
+            throw Missing(topic, name);
+        }
+
+        IReadOnlyList<SlotsSkipped> gaps = await connection.Client.Cursors.AcceptGapsAsync(topic, name, subjects, session.Interrupted);
+        session.Say($"✓ The cursor '{name}' of topic '{topic}' can go on without what is gone by now.");
+        foreach (SlotsSkipped gap in gaps)
+        {
+            session.Say($"  Retention has deleted the unread batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream}.");
+        }
+
+        WriteJson(session, "gapsAccepted", new SavedCursor(topic, name, subjects, DateTimeOffset.UtcNow));
     }
 
     private static async Task DeleteAsync(Session session)

@@ -21,7 +21,7 @@ internal static class SubscribeCommand
             SubscribeOptions.Topic, Options.Cluster, Options.Identity, StartOptions.Ordered, .. StartOptions.All,
             SubscribeOptions.UntilEnd, SubscribeOptions.Cursor, MessageLoop.Count, SubscribeOptions.Subject, SubscribeOptions.Raw,
             SubscribeOptions.Output, MessageLoop.Timeout, SubscribeOptions.Dedupe, SubscribeOptions.LastPerKey,
-            SubscribeOptions.Receipt, SubscribeOptions.RevealNeighbours, .. HostOptions.OfClient,
+            SubscribeOptions.Receipt, SubscribeOptions.RevealNeighbours, SubscribeOptions.AllowGaps, .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:
@@ -59,6 +59,7 @@ internal static class SubscribeCommand
         {
             UntilEnd = session.Get(SubscribeOptions.UntilEnd),
             CursorName = cursor,
+            AllowGaps = session.Get(SubscribeOptions.AllowGaps),
             Subjects = SubscribeOptions.SubjectsOf(session),
         };
         CommandException.ThrowIfAny(problem ?? options.WhyIllegal());

@@ -98,7 +98,7 @@ internal sealed class MessageSearch(BftClient client)
 
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         await using Subscription subscription = await client.SubscribeAsync(
-            head.Topic, new SubscriptionOptions { StartAt = start, Until = end, KnownEnd = head }, cancellationToken);
+            head.Topic, new SubscriptionOptions { StartAt = start, Until = end, KnownEnd = head, AllowGaps = true }, cancellationToken);
         try
         {
             await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(limit.Token))

@@ -105,7 +105,8 @@ internal sealed class TopicViews(BftClient client)
             end.Set(stream.Stream, new CursorPosition(isWanted ? position.Sequence.Following : stream.End));
         }
 
-        await using Subscription one = await client.SubscribeAsync(topic, new SubscriptionOptions { StartAt = start, Until = end }, cancellationToken);
+        SubscriptionOptions options = new() { StartAt = start, Until = end, AllowGaps = true };
+        await using Subscription one = await client.SubscribeAsync(topic, options, cancellationToken);
         await foreach (DeliveredBatch batch in one.ReadBatchesAsync(cancellationToken))
         {
             Receipt receipt = withNeighbours ? batch.ToReceiptWithNeighbours(position.Index) : batch.ToReceipt(position.Index);

@@ -68,7 +68,7 @@ internal sealed class DemoDashboard(Session session, DemoCluster demo)
 
     private static async Task ReadAsync(BftClient client, string topic, string cursor, TimeSpan work, CancellationToken stop)
     {
-        await using Subscription subscription = await client.SubscribeAsync(topic, new SubscriptionOptions { CursorName = cursor }, stop);
+        await using Subscription subscription = await client.SubscribeAsync(topic, new() { CursorName = cursor, AllowGaps = true }, stop);
         await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(stop))
         {
             await Task.Delay(work, stop);

@@ -74,7 +74,7 @@ internal static class GatewayReports
 
         GatewayReport? newest = null;
         await using Subscription last = await client.SubscribeAsync(
-            topic, new SubscriptionOptions { StartAt = start, Until = end }, cancellationToken);
+            topic, new SubscriptionOptions { StartAt = start, Until = end, AllowGaps = true }, cancellationToken);
         await foreach (Delivery delivery in last.WithCancellation(cancellationToken))
         {
             if (delivery.Error == default && client.Cluster.NameOf(delivery.Publisher) == gateway

@@ -28,6 +28,12 @@ internal static class SubscribeOptions
             + "same name resumes there and ignores --from, --tail and --since.",
     };
 
+    public static Option<bool> AllowGaps { get; } = new("--allow-gaps")
+    {
+        Description = "Go on with a warning when retention or a restore has taken unread messages. Without it, a reader "
+            + "with a saved position stops with exit code 10.",
+    };
+
     public static Option<int?> Dedupe { get; } = DedupeOption();
 
     public static Option<bool> LastPerKey { get; } = new("--last-per-key")

@@ -182,7 +182,8 @@ internal sealed class DirectoryFollower
             ? await PassingOthersAsync(copy, cancellationToken).ConfigureAwait(false)
             : new() { StartAt = copy.Cursor.Copy(), UntilEnd = true };
         Subscription subscription =
-            await _client.SubscribeAsync(ClusterDirectory.Topic, options, cancellationToken).ConfigureAwait(false);
+            await _client.SubscribeAsync(ClusterDirectory.Topic, options with { AllowGaps = true }, cancellationToken)
+                .ConfigureAwait(false);
         await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
         {
             if (copy.Cursor.Positions.Keys.Any(stream => !subscription.End!.Positions.ContainsKey(stream)))

@@ -105,7 +105,9 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
 
     private async Task ReadAsync(SubscriptionOptions options)
     {
-        Cursor end = await host.ReadAsync(options with { OnSkipped = _gaps.Enqueue + options.OnSkipped }, Write).ConfigureAwait(false);
+        // The file names its gaps.
+        options = options with { AllowGaps = true, OnSkipped = _gaps.Enqueue + options.OnSkipped };
+        Cursor end = await host.ReadAsync(options, Write).ConfigureAwait(false);
         if (host.Committee.Restores is [_, ..])
         {
             // B7: the file shows a restore even if all its certificates are older.

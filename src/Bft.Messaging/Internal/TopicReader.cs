@@ -22,6 +22,7 @@ internal static class TopicReader
                 UntilEnd = options.UntilEnd,
                 CursorName = options.CursorName,
                 Subjects = options.Subjects,
+                AllowGaps = options.AllowGaps,
                 OnSkipped = OnSkipped,
             },
             options.DuplicateWindow,

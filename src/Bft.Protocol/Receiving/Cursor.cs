@@ -7,7 +7,10 @@ namespace Bft.Protocol.Receiving;
 
 /// <summary>How far a reader is in one stream.</summary>
 /// <param name="Next">The slot that it reads next.</param>
-/// <param name="Last">Digest of the batch before; zeros when the reader did not take that batch, which is then not compared with what follows (R1).</param>
+/// <param name="Last">
+/// The digest of the last batch from which it took a message, to be compared with what the witnesses serve (R1). It is
+/// zeros if the reader has taken none. Within a batch, the digest of the batch before it is valid too.
+/// </param>
 /// <param name="MessagesTaken">Messages of the batch at <paramref name="Next"/> that it took already.</param>
 public readonly record struct CursorPosition(Sequence Next, Digest Last = default, int MessagesTaken = 0)
 {

@@ -23,7 +23,21 @@ internal static class ForkSearch
             common = range.First.Preceding;
         }
 
-        return FindAt(stream, range, common) ?? FindAt(stream, range, stream.HighestTip?.Batch.Sequence);
+        return FindAt(stream, range, common) ?? FindAt(stream, range, stream.HighestTip?.Batch.Sequence) ?? FindAtStart(stream, range);
+    }
+
+    /// <summary>A reader that begins within a batch passes over its first messages, so it must be the batch that it had begun.</summary>
+    private static Fork? FindAtStart(ReceivedStream stream, CertifiedRange range)
+    {
+        (Sequence slot, Digest last, int taken) = stream.Start;
+        if (taken == 0 || last == default || range.Find(slot) is not { } served)
+        {
+            return null;
+        }
+
+        return served.Digest == last || served.Statement.Ancestor.Digest == last
+            ? null
+            : new Fork(new Slot(stream.Id, slot), null, CertifiedClaim.Of(range, slot));
     }
 
     private static Fork? FindAt(ReceivedStream stream, CertifiedRange range, Sequence? slot) =>

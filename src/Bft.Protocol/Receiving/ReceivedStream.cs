@@ -20,9 +20,12 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
     private bool _isOfTopic = start.Next > Sequence.Zero;
     private Sequence? _linked; // the highest slot that a covered link or a known end leads to
     private bool _isWanted; // it was asked for, and nothing came of that yet
-    private Digest? _last = start.Last == default ? null : start.Last;
+    private Digest? _last = start.Last == default || start.MessagesTaken > 0 ? null : start.Last;
 
     public StreamId Id => id;
+
+    /// <summary>Where the reader began.</summary>
+    public CursorPosition Start => start;
 
     /// <summary>X6: the counter of its incarnation, once a statement or a link has shown it.</summary>
     public ulong? Counter { get; set; }

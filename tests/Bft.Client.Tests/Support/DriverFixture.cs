@@ -154,6 +154,10 @@ public abstract class DriverFixture : IDisposable
 
         public void Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => (Fork, Evidence) = (fork, evidence);
 
+        public SubscriptionException? StoppedBy { get; private set; }
+
+        public void Stopped(SubscriptionException reason) => StoppedBy = reason;
+
         public void Refused(string why, bool isOutOfCalls = false) => RefusedWhy = why;
 
         public void Notify(ClientNotice notice)

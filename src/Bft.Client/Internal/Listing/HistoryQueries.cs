@@ -56,6 +56,8 @@ internal sealed class HistoryQueries(IHistoryHost host)
     /// <summary>Replaces the options that need the witnesses' answers with the positions that they stand for.</summary>
     public async Task<SubscriptionOptions> ResolveAsync(Topic topic, SubscriptionOptions options, CursorStore? saved, CancellationToken cancellationToken)
     {
+        // R12 guards the application's own position, and not one that is found here.
+        options = options with { AllowGaps = options.AllowGaps || options is { CursorName: null, StartAt: null } };
         bool isResumed = saved is not null;
         int? tail = isResumed ? null : options.Tail;
         Cursor? start = !isResumed && options.Since is { } since
@@ -65,7 +67,7 @@ internal sealed class HistoryQueries(IHistoryHost host)
         if (options.UntilEnd || tail is not null || isFromEnd)
         {
             TopicEnd end = await FindEndAsync(topic, options, cancellationToken).ConfigureAwait(false);
-            CheckPosition(saved?.Cursor ?? options.StartAt, end, saved);
+            CheckPosition(saved?.Cursor ?? options.StartAt, end, saved, options);
             start = tail is { } count ? await PositionsOfTailAsync(end.Positions, count, options, cancellationToken).ConfigureAwait(false)
                 : isFromEnd ? end.Positions
                 : start;
@@ -82,11 +84,22 @@ internal sealed class HistoryQueries(IHistoryHost host)
         return options with { StartAt = start, Tail = null, Since = null, UntilEnd = false };
     }
 
-    private void CheckPosition(Cursor? position, TopicEnd end, CursorStore? saved = null)
+    private void CheckPosition(Cursor? position, TopicEnd end, CursorStore? saved = null, SubscriptionOptions? reader = null)
     {
         bool isPurged = PositionCheck.IsPurged(end.PurgedUpTo, saved?.PurgedUpTo ?? 0, end.IsAfterRestore);
-        if (position is not null && PositionCheck.Beyond(position, end.Positions, end.Unconfirmed, isPurged) is [_, ..] lost
-            && !(end.IsAfterRestore && saved?.TryNoteLoss(lost) == false))
+        if (position is null || PositionCheck.Beyond(position, end.Positions, end.Unconfirmed, isPurged) is not [_, ..] lost)
+        {
+            return;
+        }
+
+        // R12: only the end of the present epoch has a digest, and a stream that a restore has closed is older (B2).
+        Slot[] open = Array.FindAll(lost, batch => !end.IsAfterRestore || end.Positions.PositionOf(batch.Stream).Last != default);
+        if (reader is { StopsAtGaps: true } && open.Length > 0)
+        {
+            throw new CursorAheadException(position.Topic, reader.CursorName, open);
+        }
+
+        if (!(end.IsAfterRestore && saved?.TryNoteLoss(lost) == false))
         {
             host.Notify(new PositionBeyondEnd(position.Topic, lost) { IsAfterRestore = end.IsAfterRestore });
         }

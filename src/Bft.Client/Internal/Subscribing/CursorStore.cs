@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
 using Bft.Crypto;
@@ -20,6 +21,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
 
     private const byte PositionKind = 1;
     private const byte LeaseKind = 2;
+    private const byte GapKind = 3;
     private const int PositionLength = Digest.Length + 8 + Digest.Length + 4;
     private const int LeaseLength = Digest.Length + 8;
     private const long DefaultSegmentBytes = 1024 * 1024;
@@ -37,8 +39,13 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     /// <summary>The lease of this id is a hash of the lost batches that the reader was last told of (B6).</summary>
     private static StreamId Lost { get; } = new(Sha256.Hash("bft.lost"u8));
 
+    /// <summary>The accepted floor of this id is the number of declared restores whose losses are accepted (R12).</summary>
+    private static StreamId Restores { get; } = new(Sha256.Hash("bft.restores"u8));
+
     private readonly SortedDictionary<StreamId, Sequence> _leases = []; // one entry per stream of the topic, as the cursor
     private readonly SortedDictionary<StreamId, Sequence> _found;
+    private readonly ConcurrentDictionary<StreamId, Sequence> _gaps = new(); // R12: the accepted floors; the same bound
+    private readonly Dictionary<StreamId, Sequence> _savedGaps = []; // those of them that the journal has
     private readonly Journal _journal;
     private readonly long _segmentBytes;
     private ulong _loss; // 0 unless this run has reported one
@@ -68,6 +75,9 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     /// <summary>The streams in which an earlier run has a lease.</summary>
     public IEnumerable<StreamId> FoundStreams => _found.Keys.Except([Begun, Purged, Lost]);
 
+    /// <summary>R12: the reader may skip what so many restores have lost.</summary>
+    public long AcceptedRestores => (long)AcceptedFloorOf(Restores).Value;
+
     /// <param name="disk">Its directory, used by nobody else.</param>
     /// <param name="newId">Random, for a journal that is new.</param>
     /// <param name="topic">Which topic is read.</param>
@@ -80,6 +90,28 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     public bool MayBeRepeat(StreamId stream, Sequence sequence) => _found.TryGetValue(stream, out Sequence until) && sequence < until;
 
     public bool IsLeased(StreamId stream, Sequence sequence) => _leases.TryGetValue(stream, out Sequence until) && sequence < until;
+
+    /// <summary>R12: the reader may skip the deleted batches below this one. Any thread may call it.</summary>
+    public Sequence AcceptedFloorOf(StreamId stream) => _gaps.GetValueOrDefault(stream);
+
+    /// <summary>R12: accepts a gap. It becomes durable with the next begin, reset, end or save. Any thread may call it.</summary>
+    public void AcceptGap(StreamId stream, Sequence floor)
+    {
+        if (!floor.IsFirst)
+        {
+            _gaps.AddOrUpdate(stream, floor, (_, known) => known > floor ? known : floor);
+        }
+    }
+
+    /// <inheritdoc cref="AcceptGap"/>
+    public void AcceptRestores(int count) => AcceptGap(Restores, new Sequence((ulong)count));
+
+    /// <summary>Makes the accepted gaps durable.</summary>
+    public void SaveGaps()
+    {
+        AppendGaps();
+        Flush();
+    }
 
     /// <summary>Returns false if an earlier run that ended cleanly has reported just these batches. Any thread may call it.</summary>
     public bool TryNoteLoss(IEnumerable<Slot> lost)
@@ -99,7 +131,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
         }
 
         Append(Begun, new Sequence(isOrdered ? 1UL : 0));
-        Flush();
+        SaveGaps();
     }
 
     /// <summary>Moves the cursor to any place with one commit. The leases stay, so what comes again is marked (R3).</summary>
@@ -118,7 +150,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
         }
 
         Append(Begun, new Sequence(isOrdered ? 1UL : 0));
-        Flush();
+        SaveGaps();
     }
 
     /// <summary>
@@ -132,14 +164,16 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
             Flush();
         }
 
-        int before = _leases.Count + Cursor.Positions.Count;
+        int before = _leases.Count + _savedGaps.Count + Cursor.Positions.Count;
         foreach (StreamId stream in purge.Streams)
         {
             _leases.Remove(stream);
+            _gaps.TryRemove(stream, out _);
+            _savedGaps.Remove(stream);
             Cursor.Forget(stream);
         }
 
-        if (_leases.Count + Cursor.Positions.Count < before)
+        if (_leases.Count + _savedGaps.Count + Cursor.Positions.Count < before)
         {
             Compact();
         }
@@ -186,7 +220,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
             Append(stream, MayBeRepeat(stream, next) ? _found[stream] : next);
         }
 
-        Flush();
+        SaveGaps();
 
         // What was committed is proven to be durable: damage to it later is told from a write that a crash tore.
         if (_journal.SealProof() is { } proof)
@@ -204,7 +238,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
             return;
         }
 #endif
-        int length = kind switch { LeaseKind => LeaseLength, PositionKind => PositionLength, _ => -1 };
+        int length = kind switch { LeaseKind or GapKind => LeaseLength, PositionKind => PositionLength, _ => -1 };
         if (head.Length != length || !Sequence.TryCreate(BinaryPrimitives.ReadUInt64LittleEndian(head[Digest.Length..]), out Sequence sequence))
         {
             throw new JournalDamageException(body,
@@ -216,6 +250,11 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
         if (kind == LeaseKind)
         {
             _leases[stream] = sequence;
+        }
+        else if (kind == GapKind)
+        {
+            _gaps[stream] = sequence;
+            _savedGaps[stream] = sequence;
         }
         else
         {
@@ -234,10 +273,27 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     private void Append(StreamId stream, Sequence lease)
     {
         _leases[stream] = lease;
+        Append(LeaseKind, stream, lease);
+    }
+
+    private void AppendGaps()
+    {
+        foreach ((StreamId stream, Sequence floor) in _gaps.ToArray().OrderBy(gap => gap.Key))
+        {
+            if (_savedGaps.GetValueOrDefault(stream) != floor)
+            {
+                _savedGaps[stream] = floor;
+                Append(GapKind, stream, floor);
+            }
+        }
+    }
+
+    private void Append(byte kind, StreamId stream, Sequence sequence)
+    {
         Span<byte> head = stackalloc byte[LeaseLength];
         stream.Digest.CopyTo(head);
-        BinaryPrimitives.WriteUInt64LittleEndian(head[Digest.Length..], lease.Value);
-        _journal.Append(LeaseKind, head);
+        BinaryPrimitives.WriteUInt64LittleEndian(head[Digest.Length..], sequence.Value);
+        _journal.Append(kind, head);
     }
 
     private void Append(StreamId stream, CursorPosition position)
@@ -248,8 +304,8 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
             return;
         }
 
-        // Within a batch, the one before it stays what it was.
-        Set(stream, position.Next == current.Next ? position with { Last = current.Last } : position);
+        // Within a batch, a digest that is known stays.
+        Set(stream, position.Next == current.Next && position.Last == default ? position with { Last = current.Last } : position);
     }
 
     private void Set(StreamId stream, CursorPosition position)
@@ -296,6 +352,8 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
             Append(stream, lease);
         }
 
+        _savedGaps.Clear();
+        AppendGaps();
         Write();
         _journal.DropSegmentsBefore(segment);
         _compactedAt = _journal.BytesSinceCheckpoint;

@@ -28,6 +28,9 @@ internal interface IReceiverOutputs
     /// <summary>R1, R4: nothing is delivered any more.</summary>
     void Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence);
 
+    /// <summary>R12: nothing is delivered any more, because the reader would miss messages.</summary>
+    void Stopped(SubscriptionException reason);
+
     /// <summary>X6: nothing more is delivered of some streams, and their positions can go.</summary>
     void Purged(Purge purge)
     {

@@ -10,6 +10,7 @@ internal sealed class PositionCheck(CommitteeSize size)
     private readonly Dictionary<WitnessIndex, Slot[]> _asked = []; // until the witness's list is complete; bound: the streams
     private readonly Dictionary<WitnessIndex, Slot[]> _lacking = []; // the same bound
     private readonly HashSet<StreamId> _reported = []; // the same bound
+    private readonly Dictionary<StreamId, WitnessSet> _openAt = []; // the same bound
 
     /// <summary>Compares a position with an end that was found after it. A purge explains the streams that are gone (X6).</summary>
     public static Slot[] Beyond(Cursor position, Cursor end, IReadOnlyList<UnconfirmedTip> unconfirmed, bool isPurged) =>
@@ -22,7 +23,26 @@ internal sealed class PositionCheck(CommitteeSize size)
     public static bool IsPurged(ulong purgedUpTo, ulong seenPurge, bool isAfterRestore) => purgedUpTo > (isAfterRestore ? seenPurge : 0);
 
     /// <summary>A list counts only for what was read before it was asked for.</summary>
-    public void OnAsked(WitnessIndex witness, Cursor position) => _asked[witness] = [.. PassedBy(position)];
+    public void OnAsked(WitnessIndex witness, Cursor position)
+    {
+        _asked[witness] = [.. PassedBy(position)];
+        foreach (Slot passed in _asked[witness])
+        {
+            _openAt.TryAdd(passed.Stream, WitnessSet.Empty);
+        }
+    }
+
+    /// <summary>A witness lists a stream. It is open if its certificate is from after the last declared restore (B2).</summary>
+    public void OnTip(WitnessIndex witness, StreamId stream, bool isOpen)
+    {
+        if (isOpen && _openAt.TryGetValue(stream, out WitnessSet witnesses))
+        {
+            _openAt[stream] = witnesses.With(witness);
+        }
+    }
+
+    /// <summary>Whether a correct witness has said that no declared restore has closed the stream.</summary>
+    public bool IsOpen(StreamId stream) => _openAt.TryGetValue(stream, out WitnessSet witnesses) && witnesses.Count >= size.OneCorrect;
 
     /// <summary>Takes a complete list, and returns the batches that have not been reported yet.</summary>
     public Slot[] OnListed(WitnessIndex witness, Func<StreamId, Sequence?> tipOf, bool isPurged)

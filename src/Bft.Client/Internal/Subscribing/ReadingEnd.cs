@@ -14,7 +14,7 @@ internal sealed class ReadingEnd
     public ReadingEnd(Cursor start, Cursor end)
     {
         (_start, _end) = (start.Copy(), end.Copy());
-        _behind = [.. end.Positions.Where(stream => start.PositionOf(stream.Key).Next < stream.Value.Next).Select(stream => stream.Key)];
+        _behind = [.. end.Positions.Where(stream => IsBehind(start.PositionOf(stream.Key), stream.Value)).Select(stream => stream.Key)];
     }
 
     public bool IsReached => _behind.Count == 0;
@@ -62,4 +62,8 @@ internal sealed class ReadingEnd
             _behind.Remove(stream);
         }
     }
+
+    /// <summary>R1: a reader whose last batch is not the end's last one reads on, and so finds the fork.</summary>
+    private static bool IsBehind(CursorPosition start, CursorPosition end) => start.Next < end.Next
+        || (start.Next == end.Next && start.MessagesTaken == 0 && start.Last != default && end.Last != default && start.Last != end.Last);
 }

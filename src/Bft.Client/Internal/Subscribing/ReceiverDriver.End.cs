@@ -64,10 +64,10 @@ internal sealed partial class ReceiverDriver
         return TryReportEnd();
     }
 
-    /// <summary>A search reads only to hand over. The application gets the batches from its own subscription.</summary>
+    /// <summary>A search reads only to hand over. A reader that has stopped gives its application nothing more (R12).</summary>
     private void Discard(VerifiedBatch batch)
     {
-        _search!.OnDelivered(batch.Reference.Slot, batch.Body.Length);
+        _search?.OnDelivered(batch.Reference.Slot, batch.Body.Length);
         batch.BodyOwner?.Dispose();
     }
 

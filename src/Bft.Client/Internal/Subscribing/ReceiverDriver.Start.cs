@@ -8,10 +8,11 @@ using Bft.Wire.Frames;
 
 namespace Bft.Client;
 
-// Where a subscription starts.
+// Where a subscription starts, and whether it may go on from there.
 internal sealed partial class ReceiverDriver
 {
     private readonly ulong _seenPurge;
+    private readonly PositionGuard _guard;
 
     public bool IsAfterRestore => _committee.Restores is [_, ..];
 
@@ -24,10 +25,35 @@ internal sealed partial class ReceiverDriver
     private void CheckPositions(WitnessIndex listed)
     {
         bool isPurged = PositionCheck.IsPurged(_purges.Counter, _seenPurge, IsAfterRestore);
-        if (Positions.OnListed(listed, stream => _role!.ListedTipOf(listed, stream), isPurged) is [_, ..] lost
-            && !(IsAfterRestore && _cursor?.TryNoteLoss(lost) == false))
+        if (Positions.OnListed(listed, stream => _role!.ListedTipOf(listed, stream), isPurged) is not [_, ..] lost)
+        {
+            return;
+        }
+
+        _guard.OnAhead(IsAfterRestore ? Array.FindAll(lost, batch => Positions.IsOpen(batch.Stream)) : lost);
+        if (_guard.Stop is { } stop)
+        {
+            _outputs.Stopped(stop);
+        }
+        else if (!(IsAfterRestore && _cursor?.TryNoteLoss(lost) == false))
         {
             _outputs.Notify(new PositionBeyondEnd(_topic, lost) { IsAfterRestore = IsAfterRestore });
+        }
+    }
+
+    private void ReportGaps()
+    {
+        foreach (Skipped skipped in _effects.Skipped)
+        {
+            SlotsSkipped gap = new(skipped.Stream, skipped.First, skipped.Floor) { IsLost = skipped.IsLost };
+            _guard.OnGap(gap, _committee.Restores.Count);
+            if (_guard.Stop is { } stop)
+            {
+                _outputs.Stopped(stop);
+                return;
+            }
+
+            _outputs.Notify(gap);
         }
     }
 

@@ -81,6 +81,7 @@ internal sealed partial class ReceiverDriver
         _options = options;
         Filter = options.ToFilter();
         _outputs = outputs;
+        _guard = previous?._guard ?? new PositionGuard(topic, options, cursor);
         _isWithheld = stream => _role!.IsWithheld(stream);
         _full = new FullWitnesses(committee.Size.Responsive, FullPatienceMs);
         Credit = previous?.Credit ?? new ByteCredit(options.QueueBytesMax);
@@ -436,6 +437,7 @@ internal sealed partial class ReceiverDriver
         {
             _role!.OnTold(from, tip.Batch);
             _role.OnToldEpoch(from, tip);
+            Positions.OnTip(from, tip.Batch.Stream, isOpen: !_committee.IsBeforeRestore(tip.Epoch));
         }
 
         if (_search?.IsOpen(tip.Batch.Stream) != false)
@@ -508,11 +510,7 @@ internal sealed partial class ReceiverDriver
     private void Perform()
     {
         // Before what follows the gap is delivered.
-        foreach (Skipped skipped in _effects.Skipped)
-        {
-            _outputs.Notify(new SlotsSkipped(skipped.Stream, skipped.First, skipped.Floor) { IsLost = skipped.IsLost });
-        }
-
+        ReportGaps();
         foreach (HandOverAnswer answer in _effects.Answers)
         {
             // Copied, and before anything is delivered: the application gives the bodies' memory back as soon as it has read them.
@@ -525,12 +523,13 @@ internal sealed partial class ReceiverDriver
         foreach (ReceivedBatch delivery in _effects.Deliveries)
         {
             _turn.OnDelivered();
-            if (_search is not null)
+            if (_search is not null || _guard.Stop is not null)
             {
                 Discard(delivery.Batch);
                 continue;
             }
 
+            _guard.OnDelivered(delivery.Batch.Reference.Stream);
             Credit.Add(CostOf(delivery.Batch));
             _outputs.Deliver(delivery, MayBeRepeat(delivery.Batch.Statement.Statement));
         }

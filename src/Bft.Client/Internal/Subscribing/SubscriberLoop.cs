@@ -223,6 +223,8 @@ internal sealed class SubscriberLoop : IReceiverOutputs, IDeliverySource
 
     void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => _end = new ForkException(_topic, fork, evidence);
 
+    void IReceiverOutputs.Stopped(SubscriptionException reason) => _end ??= reason;
+
     void IReceiverOutputs.Refused(string why, bool isOutOfCalls) =>
         _end = new SubscriptionRefusedException(_topic, why) { IsOutOfCalls = isOutOfCalls };
 

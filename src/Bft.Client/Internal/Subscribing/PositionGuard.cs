@@ -1,0 +1,70 @@
+using Bft.Protocol.Model;
+
+namespace Bft.Client;
+
+/// <summary>R12: stops a reader with a saved position before it passes batches that it has not read.</summary>
+/// <remarks>
+/// The position is a durable cursor, or one that the application keeps and gives as the start. A cursor records the gaps
+/// that it may pass: those that were there when it began, and those that somebody has accepted since. The application's
+/// own position cannot say that, so it guards only the streams in which the reader is past the beginning.
+/// </remarks>
+internal sealed class PositionGuard(Topic topic, SubscriptionOptions options, CursorStore? cursor)
+{
+    private readonly HashSet<StreamId> _read = []; // bound: the topic's streams
+
+    /// <summary>Why nothing more may be delivered, or null.</summary>
+    public SubscriptionException? Stop { get; private set; }
+
+    private bool IsOn => options.StopsAtGaps && (cursor is not null || options.StartAt is not null);
+
+    public void OnDelivered(StreamId stream)
+    {
+        if (IsOn)
+        {
+            _read.Add(stream);
+        }
+    }
+
+    /// <param name="gap">What the reader is about to skip.</param>
+    /// <param name="restores">How many restores the operators have declared.</param>
+    public void OnGap(SlotsSkipped gap, int restores)
+    {
+        if (IsOn && !IsAccepted(gap, restores))
+        {
+            Stop ??= new CursorGapException(topic, options.CursorName, gap);
+        }
+        else if (Stop is null)
+        {
+            // Nothing is committed in a stream that is deleted to its end, so the next run meets the same gap.
+            cursor?.AcceptGap(gap.Stream, gap.Floor);
+        }
+    }
+
+    /// <summary>R10: the witnesses lack batches that the reader has passed, in streams that can grow into those slots.</summary>
+    public void OnAhead(IReadOnlyList<Slot> batches)
+    {
+        if (IsOn && batches.Count > 0)
+        {
+            Stop ??= new CursorAheadException(topic, options.CursorName, batches);
+        }
+    }
+
+    private bool IsAccepted(SlotsSkipped gap, int restores)
+    {
+        if (cursor is null)
+        {
+            return !_read.Contains(gap.Stream) && options.StartAt!.PositionOf(gap.Stream) == default;
+        }
+
+#if PLANTED
+        if (Crypto.Planted.Is("cursor-passes-second-gap") && !cursor.AcceptedFloorOf(gap.Stream).IsFirst)
+        {
+            return true;
+        }
+#endif
+
+        // Retention goes on while a new cursor looks for the oldest batch that is kept.
+        bool isBeforeStart = _read.Count == 0 && gap.Floor <= options.EndWhenBegun?.PositionOf(gap.Stream).Next;
+        return isBeforeStart || gap.Floor <= cursor.AcceptedFloorOf(gap.Stream) || (gap.IsLost && restores <= cursor.AcceptedRestores);
+    }
+}
