@@ -21,7 +21,8 @@ internal static class EncryptionKeyCommand
               bft send bob --identity alice --encrypt --file contract.pdf
 
             The private keys are in the folder encryption-keys, next to the identity's key or in --data. Back that
-            folder up, because encrypted messages do not open without it.
+            folder up, because encrypted messages do not open without it. On a second host, copy the folder: the command
+            replaces a published key only with --rotate.
             """,
     };
 

@@ -34,6 +34,8 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
     private long _version;
     private KeyRing[]? _formerRings;
 
+    public string KeyFolder => _ring.Folder;
+
     /// <summary>The keys of this client's former identities open old messages, and are never published again.</summary>
     private KeyRing[] FormerRings => bus.Client.Cluster.ClientOf(bus.Client.Identity) is null
         ? []
@@ -49,33 +51,34 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
     }
 
     /// <summary>Makes sure that the topic has a present key of this client, which this host has too, and returns it.</summary>
-    /// <exception cref="MissingKeyException">Another host has published a newer key.</exception>
+    /// <exception cref="MissingKeyException">Another host has published a key that this one lacks.</exception>
     public async Task<byte[]> PublishKeyAsync(bool rotate, CancellationToken cancellationToken)
     {
         await bus.Client.LearnUnlessAsync(MayUseKeys, cancellationToken).ConfigureAwait(false);
         LastValueTable directory = await OwnDirectoryAsync(cancellationToken).ConfigureAwait(false);
         PublicKey self = bus.Client.Identity;
         byte[]? present = _published.PresentOf(self);
-        bool isNew = rotate || _ring.PrivateKeys.Count == 0;
+        if (!rotate && present is not null && !IsHeld(present))
+        {
+            throw KeyOfOtherHost();
+        }
+
         byte[] key = _ring.Newest(rotate);
 
         // A key that was made and never published is a rotation that a crash interrupted.
-        if (isNew || present is null || (IsHeld(present) && !_published.Knows(self, ContentKey.IdOf(key))))
+        if (rotate || present is null || !_published.Knows(self, ContentKey.IdOf(key)))
         {
             // The topic may not show this host's last rotation yet, so its own keys are named too.
             present = await PublishAsync(key, [.. _ring.Ids.Where(id => id != ContentKey.IdOf(key)).TakeLast(8), .. _published.IdsOf(self)])
                 .ConfigureAwait(false);
         }
-        else if (IsHeld(present) && directory.Get(self, KeyName)?.Payload.Span.SequenceEqual(present) != true)
+        else if (directory.Get(self, KeyName)?.Payload.Span.SequenceEqual(present) != true)
         {
             // The last message is a deletion, or has an old key, which senders of version 0.2.0 would use.
             present = await PublishAsync(present, []).ConfigureAwait(false);
         }
 
-        return IsHeld(present) ? present : throw new MissingKeyException(
-            $"Another host has published a newer encryption key for this client, and {_ring.Folder} lacks it. New messages do not open "
-            + "here until you copy that host's key files there, under names that are not taken. If they are lost, make a new key "
-            + "with `bft encryption-key --rotate`.");
+        return IsHeld(present) ? present : throw KeyOfOtherHost();
 
         async Task<byte[]> PublishAsync(byte[] publicKey, ulong[] replaced)
         {
@@ -196,6 +199,11 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
 
         return cache[name] = value;
     }
+
+    private MissingKeyException KeyOfOtherHost() => new(
+        $"Another host has published this client's present encryption key, and {_ring.Folder} lacks it. New messages do not open "
+        + "here until you copy that host's key files there, under names that are not taken. If they are lost, make a new key "
+        + "with `bft encryption-key --rotate`, or with rotate set to true.");
 
     private bool IsHeld(byte[] key) => _ring.PrivateKeys.ContainsKey(ContentKey.IdOf(key));
 
