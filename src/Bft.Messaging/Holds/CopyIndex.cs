@@ -20,7 +20,7 @@ internal sealed record ParkedCopy(CopyRank Rank, JobRange[] Messages)
 }
 
 /// <summary>All members of a group order two copies alike, so none of them gives up the last one.</summary>
-/// <param name="KeepUntilMs">A dead letter keeps the copy of its finished job at most until this time.</param>
+/// <param name="KeepUntilMs">The copy of a finished job stays at least until this time.</param>
 /// <param name="Round">Rises each time that the copy is moved.</param>
 /// <param name="Id">A random number.</param>
 /// <param name="Letters">The <see cref="LetterSweep.Tag"/> if it is the job of a dead letter.</param>
@@ -65,7 +65,9 @@ internal sealed class CopyIndex
         }
     }
 
-    public void RemoveFinished(TopicProgress done, long nowMs) => Remove((id, copy) => done.IsFinished(id) && copy.Rank.KeepUntilMs <= nowMs);
+    /// <summary>The job of a dead letter stays for as long as its letter, which only <see cref="LetterSweep"/> knows.</summary>
+    public void RemoveFinished(TopicProgress done, long nowMs) =>
+        Remove((id, copy) => done.IsFinished(id) && copy.Rank.Letters == 0 && copy.Rank.KeepUntilMs <= nowMs);
 
     /// <summary>Returns the first batch from one on with a message that is neither finished nor copied.</summary>
     public ulong FirstNeeded(TopicProgress done, StreamKey stream, ulong from = 0)

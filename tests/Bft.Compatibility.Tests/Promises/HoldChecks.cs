@@ -37,9 +37,10 @@ internal static class HoldChecks
         string[] shown = await cluster.RunAsync(Programs.Bft, ["dead", "show", "crew", dead.Id, "--raw", "--identity", "bob"]);
         Assert.Equal(["dead"], shown);
 
-        Assert.Equal(["open"], await FinishAsync(cluster, bus, Acme.Jobs, Acme.Group, 1));
+        await admin.RetryDeadLettersAsync([dead.Id], cluster.Timeout);
+        Assert.Equal(["dead", "open"], await FinishAsync(cluster, bus, Acme.Jobs, Acme.Group, 2));
         GroupTopicStatus status = Assert.Single((await admin.GetStatusAsync(Acme.Jobs, cluster.Timeout)).Topics);
-        Assert.Equal((1, 1), (status.Open, status.DeadLetters));
+        Assert.Equal((1, 0), (status.Open, status.DeadLetters));
     }
 
     private static async Task<IEnumerable<string>> FinishAsync(
