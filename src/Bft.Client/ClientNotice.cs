@@ -88,6 +88,9 @@ public sealed record SlotsSkipped(StreamId Stream, Sequence First, Sequence Floo
 
     /// <summary>Whether the numbers are positions in an ordered topic, and the stream is the order's id.</summary>
     public bool IsOfOrder { get; init; }
+
+    /// <summary>Whether the batches still exist, but have dead letters of a topic that this client may not read.</summary>
+    public bool IsWithheld { get; init; }
 }
 
 /// <summary>The client found proof that a witness or publisher is faulty. Save it and tell the operators.</summary>

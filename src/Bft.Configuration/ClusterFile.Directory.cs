@@ -196,6 +196,19 @@ public sealed partial class ClusterFile
     private IReadOnlyList<string> ConsumersOf(Topic topic, DirectoryTopic entry, PolicySource source)
     {
         OrganisationEntries? entries = Directory.EntriesOf(Directory.OwnerOf(topic)?.Name);
+        if (BuiltInTopics.ReaderOf(topic.Name) is { } reader)
+        {
+            // M1: an entry with the topic's own name only changes the built-in one, and has often copied its age.
+            bool isBuiltIn = source == PolicySource.BuiltIn || (source == PolicySource.Directory && entry.Name == topic.Name);
+#if PLANTED
+            isBuiltIn &= !Planted.Is("unread-mail-ages-out");
+#endif
+            return isBuiltIn && Topic.WhyIllegal(reader) is null
+                && (TopicConsumers.IsGroup(reader) ? EntryFor(new Topic(reader), out _) is not null : ClientWithName(reader) is not null)
+                    ? [reader]
+                    : [];
+        }
+
         if (BuiltInTopics.ConsumerOf(topic.Name) is { } own)
         {
             return BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Parked, _) || entries?.NamesConsumer(own) == true ? [own] : [];

@@ -17,6 +17,8 @@ internal static partial class ClientLog
             WrongPin pin => (LogLevel.Error, 3, $"Witness {pin.Witness.Value} has the TLS pin {pin.Seen}, but cluster.yaml says {pin.Expected}."),
             WitnessMisbehaved fault => (LogLevel.Warning, 4, $"Witness {fault.Witness.Value} misbehaved: {fault.What}"),
             WitnessesNotAcknowledging quiet => (LogLevel.Warning, 5, $"The witnesses do not acknowledge messages in '{quiet.Topic}': {quiet.Reason}"),
+            SlotsSkipped { IsWithheld: true } gap =>
+                (LogLevel.Information, 6, $"Batch {gap.First.Value} of stream {gap.Stream} has dead letters of a topic that this client may not read."),
             SlotsSkipped { IsLost: true } gap =>
                 (LogLevel.Warning, 6, $"A restore from backups has lost batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream}."),
             SlotsSkipped gap => (LogLevel.Warning, 6, $"Retention has deleted batches of stream {gap.Stream}. Reading skips from {gap.First.Value} to {gap.Floor.Value}."),

@@ -45,11 +45,14 @@ public enum BusNoticeKind
     /// <summary>The retention of a topic can delete jobs that the group has not finished.</summary>
     JobsAtRisk,
 
-    /// <summary>A group could not tell the witnesses what it has finished, so they keep more. It tries again.</summary>
+    /// <summary>A group or a mailbox's reader could not tell the witnesses what it has finished, so they keep more. It tries again.</summary>
     NotReleased,
 
     /// <summary>The witnesses have no room for more calls of a worker's key. The worker waits, and tries again.</summary>
     NoRoom,
+
+    /// <summary>Mail cannot be decrypted on this host, so it stays unread with its sender's later mail.</summary>
+    Undecryptable,
 }
 
 /// <summary>Tells of something that the bus has skipped, or that holds a consumer up.</summary>

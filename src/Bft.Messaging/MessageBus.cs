@@ -42,6 +42,9 @@ public sealed partial class MessageBus : IAsyncDisposable
 
     internal Encryption Encryption { get; }
 
+    /// <summary>M3: the consumers of this bus take turns in a topic of dead letters, so that no batch mixes two topics' jobs.</summary>
+    internal ConcurrentDictionary<Topic, SemaphoreSlim> LetterLocks { get; } = []; // bound: the topics of the application's consumers
+
     internal DateTimeOffset Now => Options.Time.GetUtcNow();
 
     /// <summary>Creates a bus with a client of its own, which it disposes. Its state is kept in the key file's folder.</summary>
@@ -91,11 +94,11 @@ public sealed partial class MessageBus : IAsyncDisposable
         return message => present().Wrap(EnvelopeOf(options), With(message, options));
     }
 
-    /// <summary>Publishes this client's encryption key, after making one if there is none. Senders need it before they can encrypt.</summary>
+    /// <summary>Publishes this client's encryption key, after making one if the client has none. Senders need it before they can encrypt.</summary>
     /// <param name="rotate">Whether to make a new key. The old ones are kept for old messages.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The X25519 public key.</returns>
-    /// <exception cref="MissingKeyException">Another host has published a newer key, which this one lacks. That key stays.</exception>
+    /// <exception cref="MissingKeyException">Another host has published a key that this one lacks. That key stays.</exception>
     public Task<byte[]> PublishEncryptionKeyAsync(bool rotate = false, CancellationToken cancellationToken = default) =>
         Encryption.PublishKeyAsync(rotate, cancellationToken);
 
@@ -155,6 +158,7 @@ public sealed partial class MessageBus : IAsyncDisposable
     /// <param name="options">Its id, expiry and the like.</param>
     /// <param name="cancellationToken">Ends the wait. The message may still be delivered.</param>
     /// <exception cref="PolicyException">There is no such client, or it has no private inbox.</exception>
+    /// <exception cref="PublishRefusedException">The mailbox has too much unread mail from this client's organisation.</exception>
     /// <exception cref="ReplyTimeoutException">The recipient did not accept the message in time.</exception>
     public async Task<SendResult> SendAsync(string recipient, Message message, SendOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -175,7 +179,11 @@ public sealed partial class MessageBus : IAsyncDisposable
     }
 
     /// <summary>Reads this client's inbox. Messages that are not acknowledged come again in the next run.</summary>
-    /// <remarks>The cursor is named <c>inbox</c> unless the options name another. Each sender's messages are in order.</remarks>
+    /// <remarks>
+    /// The cursor is named <c>inbox</c> unless the options name another. Each sender's messages are in order. The witnesses
+    /// keep mail until a reader without subjects that began at the earliest message has acknowledged it.
+    /// </remarks>
+    /// <exception cref="UndecryptableMailException">Mail does not open on this host. The other senders' mail comes first.</exception>
     /// <exception cref="PolicyException">This client has no private inbox.</exception>
     /// <exception cref="ArgumentException">The client has no data directory for the cursor.</exception>
     public IAsyncEnumerable<ReceivedMessage> ReadInboxAsync(ReadOptions? options = null, CancellationToken cancellationToken = default) =>
@@ -400,7 +408,7 @@ public sealed partial class MessageBus : IAsyncDisposable
 
         this.ReportSkipped(BusNoticeKind.Unexpected, message, message.Error is { } error
             ? $"it is no valid request. {error.Description}"
-            : "it is no request. Readers with another cursor still get it.");
+            : "it is no request. Readers with another cursor still get it, and a mailbox keeps it until one has.");
         return false;
     }
 

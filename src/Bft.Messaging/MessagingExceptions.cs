@@ -1,4 +1,5 @@
 using Bft.Client;
+using Bft.Crypto;
 
 namespace Bft.Messaging;
 
@@ -34,6 +35,16 @@ public sealed class InvalidMessageException(string message, MessageError error) 
 
 /// <summary>A recipient has not published an encryption key, or this host lacks its own client's present key.</summary>
 public sealed class MissingKeyException(string message) : MessagingException(message);
+
+/// <summary>Mail cannot be decrypted on this host. It stays unread, and so does its sender's later mail.</summary>
+public sealed class UndecryptableMailException(string message, MessagePosition position, PublicKey sender) : MessagingException(message)
+{
+    /// <summary>The first such message.</summary>
+    public MessagePosition Position { get; } = position;
+
+    /// <summary>The key that signed it.</summary>
+    public PublicKey Sender { get; } = sender;
+}
 
 /// <summary>The saved state of a consumer or reader cannot be used.</summary>
 public sealed class MessagingStateException(string message) : MessagingException(message);

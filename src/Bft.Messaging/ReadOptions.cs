@@ -42,6 +42,10 @@ public sealed record ReadOptions
     /// <inheritdoc cref="SubscriptionOptions.AllowGaps"/>
     public bool AllowGaps { get; init; }
 
+    /// <summary>Whether mail that cannot be decrypted is delivered with its error. Acknowledging it gives it up for good.</summary>
+    /// <value>The default is false, with which such mail stays unread, and an <see cref="UndecryptableMailException"/> ends the loop.</value>
+    public bool IncludeUndecryptable { get; init; }
+
     /// <inheritdoc cref="SubscriptionOptions.OnSkipped"/>
     public Action<SlotsSkipped>? OnSkipped { get; init; }
 }

@@ -150,6 +150,10 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 _stalledOrder = stalled;
                 Note(LogLevel.Warning, $"Waiting for the order of '{stalled.Topic}', which is stalled. {stalled.Reason}");
                 break;
+            case SlotsSkipped { IsWithheld: true } withheld:
+                Warn($"Skipped batch {withheld.First} of stream {withheld.Stream}: it has dead letters of a topic that this identity may not read.");
+                OnSkipped(withheld);
+                break;
             case SlotsSkipped { IsOfOrder: true } skipped:
                 Warn($"Skipped batches {skipped.First} to {skipped.Floor.Preceding} of the order: they, or their positions, are deleted.");
                 OnSkipped(skipped);

@@ -19,7 +19,8 @@ internal static class DeadCommand
           bft dead remove mill --all --topic jobs
 
         A retried job goes to this group alone, under its original sender, with all its deliveries ahead of it. Its topic
-        must still retain it. Retried and removed letters leave the list, but `bft subscribe dead/GROUP` still shows them.
+        must still retain it. A letter stays until it is removed or its retry has ended. It then leaves the list, but
+        `bft subscribe dead/GROUP` shows it until it is 90 days old. Only the readers of a job's topic get its letter.
         To retry and to remove, this identity must be allowed to publish to group/GROUP.
         """;
 
@@ -79,6 +80,11 @@ internal static class DeadCommand
             session.Note($"Messages in topic '{group.Admin.DeadLetterTopic}' that are no dead letters of this group are left out ({list.Foreign:N0}).");
         }
 
+        if (list.HasWithheld)
+        {
+            Session.Warn("Some dead letters are left out, because this identity may not read the topics of their jobs.");
+        }
+
         if (!list.IsComplete)
         {
             Session.Warn("There are more dead letters. They appear when these are retried or removed.");
@@ -114,16 +120,25 @@ internal static class DeadCommand
             Session.Warn($"Not retried: {string.Join(", ", same.Take(8).Select(letter => letter.Id))}{more}. {same.Key}");
         }
 
+        ThrowIfWithheld(result);
         CommandException.ThrowIfAny(result.Refused.Count > 0 ? $"{Counted.DeadLetters(result.Refused.Count)} could not be retried." : null, ExitCode.Invalid);
     }
 
     private static async Task DropAsync(Session session, GroupConnection group)
     {
         string[]? ids = IdsOf(session);
-        Report(session, group.Admin.Group, "dropped", await group.ChangeAsync(stop => ids is null
+        DeadLetterResult result = await group.ChangeAsync(stop => ids is null
             ? group.Admin.DropAllDeadLettersAsync(session.Get(Topic), stop)
-            : group.Admin.DropDeadLettersAsync(ids, stop)));
+            : group.Admin.DropDeadLettersAsync(ids, stop));
+        Report(session, group.Admin.Group, "dropped", result);
+        ThrowIfWithheld(result);
     }
+
+    private static void ThrowIfWithheld(DeadLetterResult result) => CommandException.ThrowIfAny(
+        result.HasWithheld
+            ? "some dead letters stay, because this identity may not read the topics of their jobs. Use another identity, or --topic."
+            : null,
+        ExitCode.Invalid);
 
     /// <summary>Returns null for --all.</summary>
     private static string[]? IdsOf(Session session)
@@ -144,7 +159,7 @@ internal static class DeadCommand
         {
             session.Say($"✓ {Counted.DeadLetters(result.Handled.Count)} of the group '{group}' {(result.Handled.Count == 1 ? "is" : "are")} {outcome}.");
         }
-        else if (result.Refused.Count == 0)
+        else if (result.Refused.Count == 0 && !result.HasWithheld)
         {
             session.Say($"The group '{group}' has no such dead letters.");
         }

@@ -9,13 +9,19 @@ namespace Bft.Cli.Commands;
 /// <summary>`bft inbox`: prints this client's mail, and acknowledges each message once it is written.</summary>
 internal static class InboxCommand
 {
+    private static readonly Option<bool> DiscardUndecryptable = new("--discard-undecryptable")
+    {
+        Description = "Give up mail that does not open on this host, for good. Without it, such mail stays unread, and the command fails.",
+    };
+
     public static Command Create() => new Subcommand(
         "inbox", "Print the messages that were sent to this client and are not yet read.", BusConnection.Running(RunAsync))
     {
         Takes =
         [
             Options.Cluster, Options.Identity, MessageLoop.Count, SubscribeOptions.UntilEnd, SubscribeOptions.Subject,
-            SubscribeOptions.Dedupe, SubscribeOptions.Raw, MessageLoop.Timeout, .. HostOptions.OfClient,
+            SubscribeOptions.Dedupe, SubscribeOptions.Raw, SubscribeOptions.AllowGaps, DiscardUndecryptable, MessageLoop.Timeout,
+            .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:
@@ -24,6 +30,7 @@ internal static class InboxCommand
 
             Each line starts with the verified sender. A message that is printed counts as read, and a sender that
             uses `bft send --wait` is told that it was accepted. Each choice of --subject remembers what it has read by itself.
+            The witnesses keep mail until a run without --subject has read it.
             """,
     };
 
@@ -36,6 +43,8 @@ internal static class InboxCommand
             UntilEnd = session.Get(SubscribeOptions.UntilEnd),
             Subjects = SubscribeOptions.SubjectsOf(session),
             DuplicateWindow = session.Get(SubscribeOptions.Dedupe) ?? 0,
+            AllowGaps = session.Get(SubscribeOptions.AllowGaps),
+            IncludeUndecryptable = session.Get(DiscardUndecryptable),
         };
         await MessageLoop.RunAsync(session, connection, onlyPrints: true, token => bus.ReadInboxAsync(options, token), message =>
         {

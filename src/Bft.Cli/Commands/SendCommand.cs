@@ -43,7 +43,8 @@ internal static class SendCommand
               bft send bob hi
               bft send bob --file order.json --wait 30s --receipt accepted.receipt
 
-            The recipient reads with `bft inbox`. To reach a group, all or none, publish to a topic that it may read.
+            The recipient reads with `bft inbox`. A mailbox keeps unread mail, and refuses an organisation that has 64 MB of it
+            there. To reach a group, all or none, publish to a topic that it may read.
             """,
     };
 

@@ -1,5 +1,6 @@
 using System.Text;
 using Bft.Crypto;
+using Bft.Protocol.Bodies;
 
 namespace Bft.Configuration;
 
@@ -9,13 +10,16 @@ internal static class BuiltInTopics
     public const string Inbox = "inbox/";
     public const string Reply = "reply/";
     public const string Progress = "group/";
-    public const string Dead = "dead/";
+    public const string Dead = LetterSources.Prefix;
     public const string Gateway = "gateway/";
     public const string GatewayStatus = "gateway-status/";
     public const string Parked = "$bft/parked/";
 
     /// <summary>O1: the records of an ordered topic. They follow that topic, and not a client or group as the others do.</summary>
     public const string Order = "$bft/order/";
+
+    /// <summary>M2: the unread mail that one organisation may have in a mailbox without a <c>retainBytes</c>.</summary>
+    public const long UnreadBytesMax = 64_000_000;
 
     private const int ParkedHashLength = 32;
 
@@ -65,6 +69,14 @@ internal static class BuiltInTopics
         _ => null,
     };
 
+    /// <summary>M1: returns the consumer that handles a mailbox or dead letters, or null for any other topic.</summary>
+    public static string? ReaderOf(string topic) => Split(topic) switch
+    {
+        (Inbox, var client) => client,
+        (Dead, var group) => Progress + group,
+        _ => null,
+    };
+
     public static string[] OfClient(string name) => [Inbox + name, Reply + name, Gateway + name, GatewayStatus + name];
 
     public static string[] OfGroup(string name) => [Progress + name, Dead + name];
@@ -86,8 +98,8 @@ internal static class BuiltInTopics
     }
 
     /// <summary>
-    /// Mail is limited by age, so that no sender pushes out another's. Progress is limited by size, so that an idle
-    /// group keeps it.
+    /// Mail is limited by age, so that no sender pushes out another's. That age spares the mail and the dead letters that
+    /// nobody has handled (M1). Progress is limited by size, so that an idle group keeps it.
     /// </summary>
     public static DirectoryTopic Make(string prefix, string name, IReadOnlyList<string> publishers, IReadOnlyList<string> readers)
     {

@@ -153,8 +153,9 @@ internal sealed class TopicHolds(Hub hub)
         return all;
     }
 
-    private bool IsHeld(Topic topic) => _holds.GetValueOrDefault(topic)?.MayHaveCopies == true
-        || hub.Client.Cluster.PolicyFor(topic)?.UntilDone.Contains(hub.Client.Cluster.NameOf(hub.Client.Identity), StringComparer.Ordinal) == true;
+    /// <summary>M1: the gateway's mail counts as read through its inbox, and not because a feed has passed it.</summary>
+    private bool IsHeld(Topic topic) => !BuiltInTopics.IsMail(topic.Name) && (_holds.GetValueOrDefault(topic)?.MayHaveCopies == true
+        || hub.Client.Cluster.PolicyFor(topic)?.UntilDone.Contains(hub.Client.Cluster.NameOf(hub.Client.Identity), StringComparer.Ordinal) == true);
 
     /// <summary>Queues, sessions and cursors that an earlier run has saved, and that this one does not serve, may need anything.</summary>
     private bool HasUnservedState(Topic topic, StateTopic? state)

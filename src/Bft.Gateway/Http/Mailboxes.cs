@@ -18,6 +18,7 @@ internal sealed class Mailboxes(Hub hub)
     private TaskCompletionSource _stopFilling = new();
     private Task _filling = Task.CompletedTask;
     private ulong _purgedUpTo;
+    private bool _includesUndecryptable; // in the present reading
 
     public async Task SendAsync(HttpContext http, User user, string recipient, byte[] body, CancellationToken cancellationToken)
     {
@@ -53,15 +54,16 @@ internal sealed class Mailboxes(Hub hub)
 
     public async Task ReadAsync(HttpContext http, User user, CancellationToken cancellationToken)
     {
-        http.Request.Allow("timeout");
-        ChannelReader<ReceivedMessage> inbox = Open(user);
+        http.Request.Allow("timeout", "undecryptable");
+        bool undecryptable = http.Request.Flag("undecryptable");
+        ChannelReader<ReceivedMessage> inbox = Open(user, undecryptable: undecryptable);
         ReceivedMessage? message;
         try
         {
             // The loop repeats if another request has acknowledged the message meanwhile, or if it has expired.
             while (!inbox.TryPeek(out message) || IsExpired(message))
             {
-                inbox = Open(user, outdated: message is null ? null : inbox);
+                inbox = Open(user, outdated: message is null ? null : inbox, undecryptable);
                 if (!await inbox.WaitToReadAsync(cancellationToken))
                 {
                     message = null;
@@ -72,6 +74,11 @@ internal sealed class Mailboxes(Hub hub)
         catch (OperationCanceledException)
         {
             message = null;
+        }
+        catch (UndecryptableMailException held)
+        {
+            _ = Open(user);
+            throw ProblemOf(held);
         }
 
         _ = message is null ? null : Open(hub.Access.Renew(user) ?? throw Problem.Revoked);
@@ -111,6 +118,11 @@ internal sealed class Mailboxes(Hub hub)
 
     private static Topic InboxOf(string client) => new($"inbox/{client}");
 
+    private static Problem ProblemOf(UndecryptableMailException held) => new(
+        409,
+        $"The message {held.Position} cannot be decrypted. It stays unread, and so does its sender's later mail. Copy the missing key "
+        + "to the gateway's folder encryption-keys. To give the message up, get it with GET /inbox?undecryptable, and acknowledge it.");
+
     private bool IsExpired(ReceivedMessage message) => message.Envelope.Expires <= hub.Time.GetUtcNow();
 
     private static void Demand(bool isAllowed, string client)
@@ -136,17 +148,27 @@ internal sealed class Mailboxes(Hub hub)
 
     /// <param name="user">Must be allowed to read the inbox.</param>
     /// <param name="outdated">Is read again from the cursor, so that the bus skips what has expired without accepting it.</param>
-    private ChannelReader<ReceivedMessage> Open(User user, ChannelReader<ReceivedMessage>? outdated = null)
+    /// <param name="undecryptable">Whether a request for mail also takes what does not open. It is null for other requests.</param>
+    private ChannelReader<ReceivedMessage> Open(User user, ChannelReader<ReceivedMessage>? outdated = null, bool? undecryptable = null)
     {
         string self = hub.Client.Cluster.NameOf(hub.Client.Identity) ?? "";
         Demand(user.MayRead(InboxOf(self)), self);
         lock (_gate)
         {
+            // A reading may have failed while nobody waited. The next request learns of that, and the one after it reads again.
+            if (undecryptable == false && _inbox?.Reader.Completion.Exception?.InnerException is UndecryptableMailException held)
+            {
+                _inbox = null;
+                throw ProblemOf(held);
+            }
+
             // The message that waits here may have been purged. If not, the next reading brings it again.
             (ulong before, _purgedUpTo) = (_purgedUpTo, hub.Directory.PurgeOf(InboxOf(self)));
-            if (_inbox is null or { Reader.Completion.IsCompleted: true } || _inbox.Reader == outdated || before != _purgedUpTo)
+            if (_inbox is null or { Reader.Completion.IsCompleted: true } || _inbox.Reader == outdated || before != _purgedUpTo
+                || (undecryptable ?? _includesUndecryptable) != _includesUndecryptable)
             {
-                IAsyncEnumerable<ReceivedMessage> messages = hub.Bus.ReadInboxAsync();
+                _includesUndecryptable = undecryptable ?? false;
+                IAsyncEnumerable<ReceivedMessage> messages = hub.Bus.ReadInboxAsync(new() { IncludeUndecryptable = _includesUndecryptable });
                 _inbox?.Writer.TryComplete();
                 _inbox = Channel.CreateBounded<ReceivedMessage>(1);
                 _stopFilling.TrySetResult();

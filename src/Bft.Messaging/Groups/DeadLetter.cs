@@ -61,6 +61,9 @@ public sealed record DeadLetterList
 
     /// <summary>False if there are more than 100,000 letters. The others appear when these are retried or dropped.</summary>
     public bool IsComplete { get; internal init; }
+
+    /// <summary>Whether letters were left out, because this client may not read the topics of their jobs.</summary>
+    public bool HasWithheld { get; internal init; }
 }
 
 /// <summary>A dead letter with its job.</summary>
@@ -96,6 +99,9 @@ public sealed record DeadLetterResult
 
     /// <summary>Whether there may be letters beyond the 100,000 that one call handles.</summary>
     public bool HasMore { get; internal init; }
+
+    /// <summary>Whether letters stay that the call should have handled, because this client may not read their jobs' topics.</summary>
+    public bool HasWithheld { get; internal init; }
 }
 
 /// <summary>An id names no dead letter or several, or a letter cannot be retried. Nothing was changed.</summary>

@@ -44,6 +44,9 @@ internal sealed class DeadLetterIndex
 
     public bool IsComplete { get; private set; } = true;
 
+    /// <summary>M3: whether the witnesses have withheld letters that are not handled.</summary>
+    public bool HasWithheld { get; private set; }
+
     /// <summary>The jobs that have a letter, in the order of those letters' streams and positions.</summary>
     public IEnumerable<DeadJob> Jobs =>
         _jobs.Values.Where(job => job.Letter is not null).OrderBy(job => JobId.Of(job.Letter!.Position), JobId.Order);
@@ -54,26 +57,33 @@ internal sealed class DeadLetterIndex
     {
         (string group, GroupLog log) = (history.Group, history.Log);
         IReadOnlyList<StreamInfo> kept = await client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
-        HashSet<StreamKey> streams = [.. kept.Select(stream => StreamKey.Of(stream.Stream))];
-        TopicProgress handled = new();
-
-        // The group may also take the letters as jobs, and finishing them there does not handle them.
-        foreach (JobRange range in log.Subjects.Except([GroupTopic.SubjectOf(topic)], StringComparer.Ordinal)
-            .SelectMany(subject => log.ProgressOf(subject).Finished).Where(range => streams.Contains(range.Stream)))
-        {
-            handled.Finish(range);
-        }
-
         DeadLetterIndex index = new(client, group, topic, log);
         foreach (PublicKey writer in client.HasDirectory() ? history.Writers : [])
         {
             index._isMember[writer] = true;
         }
 
-        UnfinishedReader reader = new(client, topic, kept, handled);
+        UnfinishedReader reader = new(client, topic, kept, HandledIn(log, topic, kept));
         await reader.ReadAsync(readBytesMax, index.Add, cancellationToken).ConfigureAwait(false);
         index.IsComplete &= reader.IsAtEnd;
+        index.HasWithheld = reader.HasWithheld;
         return index;
+    }
+
+    /// <summary>Returns the letters that were dropped, or retried to the end.</summary>
+    public static TopicProgress HandledIn(GroupLog log, Topic letters, IReadOnlyList<StreamInfo> kept)
+    {
+        HashSet<StreamKey> streams = [.. kept.Select(stream => StreamKey.Of(stream.Stream))];
+        TopicProgress handled = new();
+
+        // The group may also take the letters as jobs, and finishing them there does not handle them.
+        foreach (JobRange range in log.Subjects.Except([GroupTopic.SubjectOf(letters)], StringComparer.Ordinal)
+            .SelectMany(subject => log.ProgressOf(subject).Finished).Where(range => streams.Contains(range.Stream)))
+        {
+            handled.Finish(range);
+        }
+
+        return handled;
     }
 
     /// <summary>Finds letters by their ids, by at least four digits from the start of those, or by their positions.</summary>
@@ -96,12 +106,13 @@ internal sealed class DeadLetterIndex
                 found.Length > 1 ? $"Several dead letters have an id that starts with '{id}'. Give more of it, or the letter's position."
                 : id.Length < IdLengthMin ? $"'{PlainText.Escape(id)}' is too short. Give at least the first four digits of a dead letter's id."
                 : $"The group '{PlainText.Escape(_group)}' has no dead letter '{PlainText.Escape(id)}' in the topic '{PlainText.Escape(Topic.Name)}'. "
-                    + "It may have been retried or dropped already.");
+                    + "It may have been retried or dropped already"
+                    + (HasWithheld ? ", or this client may not read the topic of its job." : "."));
         }
     }
 
     public static MessagePosition? JobOf(in Message letter) =>
-        MessagePosition.TryParse(TextOf(letter, "dead-position"), out MessagePosition job) ? job : null;
+        MessagePosition.TryParse(TextOf(letter, LetterSources.PositionHeader), out MessagePosition job) ? job : null;
 
     private static string IdOf(MessagePosition letter) => Sha256.Hash(Encoding.UTF8.GetBytes(letter.ToString())).ToString()[..IdLength];
 
@@ -167,7 +178,7 @@ internal sealed class DeadLetterIndex
         }
 
         if (delivery.Error != DecodeError.None
-            || TextOf(message, "dead-topic") is not { } name || Topic.WhyIllegal(name) is not null
+            || TextOf(message, LetterSources.TopicHeader) is not { } name || Topic.WhyIllegal(name) is not null
             || !IsOurs(new Topic(name), TextOf(message, "dead-group"), isFromMember)
             || JobOf(message) is not { } position
             || !PublicKey.TryParse(TextOf(message, "dead-sender"), out PublicKey sender)

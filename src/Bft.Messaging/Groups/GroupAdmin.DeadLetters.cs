@@ -13,7 +13,13 @@ public sealed partial class GroupAdmin
     public async Task<DeadLetterList> ListDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
     {
         (_, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
-        return new DeadLetterList { Letters = [.. AllOf(index, topic).Select(job => job.Letter!)], Foreign = index.Foreign, IsComplete = index.IsComplete };
+        return new DeadLetterList
+        {
+            Letters = [.. AllOf(index, topic).Select(job => job.Letter!)],
+            Foreign = index.Foreign,
+            IsComplete = index.IsComplete,
+            HasWithheld = MayLack(index, topic),
+        };
     }
 
     /// <summary>Returns a dead letter with its job. An encrypted job is decrypted if this client is a recipient.</summary>
@@ -60,10 +66,10 @@ public sealed partial class GroupAdmin
     {
         (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
         DeadLetterResult result = await RetryAsync(history, AllOf(index, topic), isNamed: false, cancellationToken).ConfigureAwait(false);
-        return result with { HasMore = !index.IsComplete };
+        return result with { HasMore = !index.IsComplete, HasWithheld = MayLack(index, topic) };
     }
 
-    /// <summary>Takes some dead letters off the group's list for good. Their topic keeps them until its retention ends.</summary>
+    /// <summary>Takes some dead letters off the group's list for good. Their topic's retention may then delete them.</summary>
     /// <param name="ids">The letters, named as for <see cref="GetDeadLetterAsync"/>.</param>
     /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
     /// <exception cref="DeadLetterException">An id is wrong. No letter was dropped.</exception>
@@ -81,7 +87,7 @@ public sealed partial class GroupAdmin
     {
         (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
         DeadLetterResult result = await RecordAsync(history, AllOf(index, topic), Drop, cancellationToken).ConfigureAwait(false);
-        return result with { HasMore = !index.IsComplete };
+        return result with { HasMore = !index.IsComplete, HasWithheld = MayLack(index, topic) };
     }
 
     private static DeadJob[] AllOf(DeadLetterIndex index, string? topic) =>
@@ -108,7 +114,7 @@ public sealed partial class GroupAdmin
         changes.Mark(id, new Mark(Count: 0, Version: 1, Holder: 0, DueMs: 0, original.Partition, Origin: new Origin(job.Letter.JobPosition)));
     }
 
-    private static async Task<DeadLetterResult> RecordAsync(
+    private async Task<DeadLetterResult> RecordAsync(
         GroupHistory history, IReadOnlyList<DeadJob> jobs, Action<DeadJob, ProgressChanges> change, CancellationToken cancellationToken)
     {
         Dictionary<Topic, ProgressChanges> changes = [];
@@ -127,6 +133,7 @@ public sealed partial class GroupAdmin
             await history.WriteChangesAsync(changes, cancellationToken).ConfigureAwait(false);
         }
 
+        await LetterReports.SendAsync(_bus, history, DeadLetterTopic, cancellationToken).ConfigureAwait(false);
         return new DeadLetterResult { Handled = [.. jobs.Select(job => job.Letter!)] };
     }
 
@@ -153,6 +160,9 @@ public sealed partial class GroupAdmin
             ? original.WhyNotRetryable
             : "The letter was not written by a member of the group, so it is retried only by its id.";
     }
+
+    private bool MayLack(DeadLetterIndex index, string? topic) =>
+        index.HasWithheld && (topic is null || Topic.WhyIllegal(topic) is not null || !Client.Cluster.MayRead(new Topic(topic), Client.Identity));
 
     private async Task<(GroupHistory, DeadLetterIndex)> ReadLettersAsync(CancellationToken cancellationToken)
     {

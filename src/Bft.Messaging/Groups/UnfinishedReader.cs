@@ -35,13 +35,20 @@ internal sealed class UnfinishedReader
             }
         }
 
-        _fetcher = new MessageFetcher(streams);
+        _fetcher = new MessageFetcher(streams)
+        {
+            OnWithheld = batch => HasWithheld |= progress.SkipFinished(
+                new JobId(StreamKey.Of(batch.Stream), new Offset(batch.Sequence.Value, 0))).Sequence == batch.Sequence.Value,
+        };
     }
 
     /// <summary>The unfinished ranges that the limit has left unread, in order within each stream.</summary>
     public IEnumerable<(StreamId Stream, JobRange[] Ranges)> Unread => _unread.Select(stream => (stream.Key, stream.Value.ToArray()));
 
     public bool IsAtEnd => _unread.Count == 0;
+
+    /// <summary>M3: whether it has passed over unfinished dead letters that this client may not read.</summary>
+    public bool HasWithheld { get; private set; }
 
     /// <summary>Passes on the unfinished messages, until about so many bytes were read.</summary>
     public async Task ReadAsync(long bytesMax, Action<Delivery> onMessage, CancellationToken cancellationToken)

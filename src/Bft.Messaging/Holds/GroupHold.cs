@@ -27,6 +27,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
     private TopicProgress? _reported;
     private TimeSpan _lockTime;
     private Task _copying = Task.CompletedTask;
+    private Task _reportingLetters = Task.CompletedTask;
     private long _sweptMs;
     private Cursor? _sweptEnd;
 
@@ -42,6 +43,12 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
         }
 
         await shared.UntilAsync(member => member.Intake.Reading > 0, isChore: true, cancellationToken).ConfigureAwait(false);
+        if (deadLetters is not null)
+        {
+            string group = records.Topic.Name["group/".Length..];
+            _reportingLetters = LetterReports.RunAsync(bus, group, new Topic(deadLetters), streams, shared, cancellationToken);
+        }
+
         while (true)
         {
             Task changed = bus.Client.NextDirectory();
@@ -72,7 +79,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
     }
 
     /// <summary>U4: copies the jobs of dead letters, because a retry delivers the job itself, and a finished one is deleted.</summary>
-    public async Task KeepForRetryAsync(MessagePosition[] jobs, Topic letters, CancellationToken cancellationToken)
+    public async Task KeepForRetryAsync(MessagePosition[] jobs, CancellationToken cancellationToken)
     {
         if (_jobs.Parked is not { } parked || !_jobs.IsNamed)
         {
@@ -82,8 +89,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
         // Senders can cause any number of dead letters, which must not use up the room for the jobs that wait.
         long room = Math.Min(DeadBytesMax, (bus.Client.Cluster.Directory.OwnerOf(parked.Topic)?.RetainBytes ?? long.MaxValue) / 16);
         room = parked.Use(index => index.Count > CopyIndex.MessagesMax / 2 ? 0 : room - index.Copies.Sum(copy => (long)copy.Bytes));
-        TimeSpan? age = bus.Client.Cluster.PolicyFor(letters)?.RetainAge;
-        CopyRank rank = new((DateTimeOffset.UtcNow + age)?.ToUnixTimeMilliseconds() ?? long.MaxValue, 0, 0, _letters!.Tag);
+        CopyRank rank = new(long.MaxValue, 0, 0, _letters!.Tag);
         JobRange[] parts = shared.Use(member => jobs.SelectMany(job => member.Intake.Parts.Of(JobId.Of(job))).ToArray());
         if (await CopyAsync(jobs.Concat(PositionsOf(parts)), rank, room, cancellationToken).ConfigureAwait(false) <= 0)
         {
@@ -95,7 +101,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
 
     public async ValueTask DisposeAsync()
     {
-        await _copying.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(_copying, _reportingLetters).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _jobs.DisposeAsync().ConfigureAwait(false);
     }
 

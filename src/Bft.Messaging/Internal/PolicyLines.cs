@@ -20,7 +20,7 @@ internal static class PolicyLines
 
     public static PolicyException ForMailbox(string problem, string owner) => new(
         $"{problem} {Put}\n"
-        + $"  {Quoted($"inbox/{owner}")}: {{publish: [\"*\"], read: [{Quoted(owner)}], retainAge: 30d}}\n"
+        + $"  {Quoted($"inbox/{owner}")}: {{publish: [\"*\"], read: [{Quoted(owner)}]}}\n"
         + $"  {Quoted($"reply/{owner}")}: {{publish: [\"*\"], read: [{Quoted(owner)}], retainAge: 1h}}");
 
     public static PolicyException ForGroup(BftClient client, string group) =>

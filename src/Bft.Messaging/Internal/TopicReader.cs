@@ -34,7 +34,18 @@ internal static class TopicReader
 #pragma warning restore CA2000
         Predicate<ReceivedMessage> isDelivered = message =>
             message.Envelope.Round is null && (options.IncludeExpired || !bus.SkipsAsExpired(message)) && isWanted?.Invoke(message) != false;
-        await foreach (Delivery delivery in reader.Subscription.WithCancellation(cancellationToken).ConfigureAwait(false))
+
+        // A responder takes only requests, and answers one that does not open with a failure.
+        string? owner = bus.Client.Cluster.NameOf(bus.Client.Identity);
+        bool readsMail = isWanted is null && options.CursorName is not null && topic.Name == $"inbox/{owner}";
+#pragma warning disable CA2007 // It may be null, and nothing that follows its end needs the caller's context.
+        await using MailReports? reports =
+            readsMail && MailReports.AreDue(options) ? new MailReports(bus, owner!, reader.Subscription.Start) : null;
+#pragma warning restore CA2007
+        IAsyncEnumerable<Delivery> deliveries = readsMail && !options.IncludeUndecryptable
+            ? UndecryptableMail.HoldBackAsync(bus, reader.Subscription, options, () => room.CurrentCount < options.MaxAckPending, cancellationToken)
+            : reader.Subscription;
+        await foreach (Delivery delivery in deliveries.WithCancellation(cancellationToken).ConfigureAwait(false))
         {
             LinkedListNode<CommitPoint> pending = acks.Add(delivery.CommitPoint);
             await room.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -61,8 +72,12 @@ internal static class TopicReader
 
         void OnSkipped(SlotsSkipped gap)
         {
-            bus.Report(BusNoticeKind.Deleted, topic, null,
-                $"Retention deleted the batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream} before they were read.");
+            if (!gap.IsWithheld)
+            {
+                bus.Report(BusNoticeKind.Deleted, topic, null,
+                    $"Retention deleted the batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream} before they were read.");
+            }
+
             options.OnSkipped?.Invoke(gap);
         }
 
@@ -82,8 +97,14 @@ internal static class TopicReader
                 }
 
                 room.Release();
-                return commits && commit is { } point ? reader.CommitAsync(point) : Task.CompletedTask;
+                return commits && commit is { } point ? CommitAsync(point) : Task.CompletedTask;
             }
+        }
+
+        async Task CommitAsync(CommitPoint point)
+        {
+            await reader.CommitAsync(point).ConfigureAwait(false);
+            reports?.OnCommitted(point);
         }
     }
 }

@@ -14,9 +14,9 @@ internal sealed class DeadLetterWriter(MessageBus bus, ConsumeOptions options, S
             // The jobs stay in the member's list until they are certified, so that a stop can wait for them.
             Letter[] letters = await shared.WhenAsync(Peek, isChore: true, cancellationToken).ConfigureAwait(false);
             Letter[] needed = Array.FindAll(letters, letter => letter.IsNeeded);
-            await (hold?.KeepForRetryAsync([.. needed.Select(letter => letter.Job.Position)], topic, cancellationToken) ?? Task.CompletedTask)
+            await (hold?.KeepForRetryAsync([.. needed.Select(letter => letter.Job.Position)], cancellationToken) ?? Task.CompletedTask)
                 .ConfigureAwait(false);
-            await Task.WhenAll(needed.Select(letter => PublishAsync(topic, letter, cancellationToken))).ConfigureAwait(false);
+            await PublishAsync(topic, needed, cancellationToken).ConfigureAwait(false);
             foreach (Letter letter in letters)
             {
                 shared.Change(member => member.Dispatcher.Ack(member.Dispatcher.DeadLetters.Dequeue().Delivery));
@@ -28,8 +28,23 @@ internal sealed class DeadLetterWriter(MessageBus bus, ConsumeOptions options, S
         }
     }
 
+    private async Task PublishAsync(Topic topic, Letter[] letters, CancellationToken cancellationToken)
+    {
+        SemaphoreSlim turn = bus.LetterLocks.GetOrAdd(topic, static _ => new SemaphoreSlim(1));
+        await turn.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            await Task.WhenAll(letters.Select(letter => PublishAsync(topic, letter, cancellationToken))).ConfigureAwait(false);
+        }
+        finally
+        {
+            turn.Release();
+        }
+    }
+
     private Task PublishAsync(Topic topic, Letter letter, CancellationToken cancellationToken)
     {
+        DeadLetters.ThrowIfExposed(bus.Client.Cluster, letter.Job.Topic, topic);
         Message message = DeadLetters.Of(letter.Job, letter.Deliveries, letter.Reason, options.Group, bus.Client.Cluster.Limits);
         return LocalDisk.RetryAsync(bus, topic, () => bus.Publishers.SendAsync(topic, message, cancellationToken), cancellationToken);
     }

@@ -100,6 +100,14 @@ internal sealed class JobReader(
 
     private async Task FillGapsAsync(List<SlotsSkipped> taken, int reading, CancellationToken cancellationToken)
     {
+        // M3: the jobs are dead letters that still exist, so they must not count as finished.
+        if (taken.Exists(gap => gap.IsWithheld && PositionIn(gap.Stream) < new Offset(gap.Floor.Value, 0)))
+        {
+            throw new PolicyException(PlainText.Escape(
+                $"The topic '{streams.Topic}' has dead letters of a topic that this client may not read. Use a client that may read "
+                + "the topics of all those jobs."));
+        }
+
         taken.ForEach(gap => streams.Note(gap.Stream, gap.Floor));
         taken.RemoveAll(gap => !(PositionIn(gap.Stream) < new Offset(gap.Floor.Value, 0)));
         if (taken is [] || streams.Hold is not { } hold || await hold.FindCopiesAsync(cancellationToken).ConfigureAwait(false) is not { } parked)

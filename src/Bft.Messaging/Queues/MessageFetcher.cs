@@ -13,6 +13,9 @@ internal sealed class MessageFetcher(TopicStreams streams)
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
 
+    /// <summary>M3: is told of each batch of dead letters that this client may not read. Such a batch counts as a gap too.</summary>
+    public Action<Slot>? OnWithheld { get; init; }
+
     /// <summary>Passes on the messages at some positions, which must be certified.</summary>
     /// <returns>The positions that retention has deleted, or that lie beyond the end of their batch.</returns>
     public Task<IReadOnlyList<MessagePosition>> FetchAsync(
@@ -110,7 +113,14 @@ internal sealed class MessageFetcher(TopicStreams streams)
             Until = until,
             KnownEnd = until,
             ExpectsGaps = true,
-            OnSkipped = gap => floors[gap.Stream] = gap.Floor,
+            OnSkipped = gap =>
+            {
+                floors[gap.Stream] = gap.Floor;
+                if (gap.IsWithheld)
+                {
+                    OnWithheld?.Invoke(new Slot(gap.Stream, gap.First));
+                }
+            },
             OnPurged = purge =>
             {
                 streams.OnPurged(purge);

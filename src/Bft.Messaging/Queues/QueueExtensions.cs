@@ -164,6 +164,7 @@ public static class QueueExtensions
             throw new ArgumentException(reason, nameof(options));
         }
 
+        DeadLetters.ThrowIfExposed(bus.Client.Cluster, jobs, dead);
         IProgressStore store = options.Group is { } group
             ? new GroupTopic(bus.Client, jobs, group, isMember: true) { Subjects = options.Subjects }
             : new ProgressFile(bus.FolderFor("consumers", jobs, options.Name), options.Name, jobs);

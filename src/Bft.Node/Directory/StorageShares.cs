@@ -113,7 +113,10 @@ internal sealed class StorageShares(BatchStore store)
         };
 
         // U3: without a limit of its own, the topic keeps only what its consumers need.
-        return own is { Consumers: [_, ..], Bytes: null, Age: null } && !IsState(topic) ? own with { Bytes = 0, HistoryAge = DoneHistoryAge } : own;
+        // Nobody has asked for that in a mailbox or in dead letters, which name their reader by themselves (M1).
+        bool keepsOnlyNeeded = own is { Consumers: [_, ..], Bytes: null, Age: null } && !IsState(topic)
+            && BuiltInTopics.ReaderOf(topic.Name) is null;
+        return keepsOnlyNeeded ? own with { Bytes = 0, HistoryAge = DoneHistoryAge } : own;
     }
 
     /// <summary>The retention of a group's or gateway's state is meant to delete only what a snapshot has replaced.</summary>

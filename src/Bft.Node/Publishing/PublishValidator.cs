@@ -176,7 +176,8 @@ internal sealed class PublishValidator(
                 slot, RefusalReason.NotAllowed,
                     Text: $"the policy of the topic '{header.Topic}' does not allow "
                     + $"{Rules.ClientOf(client)?.Name ?? "this key"} to publish")
-            : (Index?.WhyRefused(header, slot) ?? Directory?.Promised.WhyRefused(header, slot)) is { } limit
+            : (Index?.WhyRefused(header, slot) ?? Directory?.Promised.WhyRefused(header, slot)
+                ?? Directory?.Held.WhyRefused(header, slot)) is { } limit
                 ? new Refusal(slot, RefusalReason.OverLimit, Text: limit.Describe()!) { Limit = limit }
             : null;
     }

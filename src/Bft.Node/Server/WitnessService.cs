@@ -255,7 +255,10 @@ internal sealed class WitnessService(
         try
         {
             using SubscriptionMemory? memory = _subscriptions.ShareOf(session.Client) is { } share ? new(share) : null;
-            SubscriptionFeed feed = new(store, () => identity.Cluster, start, identity.Parties, memory);
+            SubscriptionFeed feed = new(store, () => identity.Cluster, start, identity.Parties, memory)
+            {
+                Guard = session.Peer is null ? new CopyGuard(store, () => identity.Cluster, session.Client) : null,
+            };
             Subscription subscription = new(feed, watch.Signal, limits.HeartbeatInterval, writer);
             await CallRights.RunAsync(
                 identity, session, allowed => subscription.RunAsync(cancellationToken, allowed), cancellationToken,

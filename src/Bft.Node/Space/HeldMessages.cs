@@ -6,7 +6,7 @@ using Bft.Wire.Frames;
 
 namespace Bft.Node;
 
-/// <summary>U2, U3: takes the consumers' positions, and stops publishers while the needed messages fill a topic or a share.</summary>
+/// <summary>U2, U3, M2: takes the consumers' positions, and stops publishers while the needed messages fill a topic or a share.</summary>
 /// <remarks>It runs on the core's thread. It measures soon after a change, and less often the more streams there are.</remarks>
 internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Func<ClusterFile> cluster)
 {
@@ -19,6 +19,7 @@ internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Fun
 
     private readonly HashSet<Topic> _topics = []; // that name consumers; bound: the stored topics
     private readonly HashSet<StreamLog> _unrecorded = []; // bound: their streams
+    private readonly ExpiringMail _expiring = new(journal);
     private volatile Dictionary<Account, string> _stopped = [];
     private ClusterFile? _rules;
     private bool _hasChanged;
@@ -32,7 +33,16 @@ internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Fun
         Messages,
         State,
         Copies,
+        Mail,
+        DeadLetters,
     }
+
+    /// <summary>M2: the unread mail of one organisation in one mailbox. The simulator lowers it.</summary>
+    public long UnreadBytesMax { get; set; } = BuiltInTopics.UnreadBytesMax;
+
+    /// <summary>M2: a sender of mail does not wait for room, because the recipient may stay away. Any thread may call it.</summary>
+    public ExceededLimit? WhyRefused(StreamHeader stream, Slot slot) =>
+        WhyNoRoom(stream) is not null && UseOf(stream.Topic) == Use.Mail && !store.IsStored(slot) ? ExceededLimit.Mailbox : null;
 
     /// <summary>Returns why a stream's publisher must wait, or null. Any thread may call it.</summary>
     public string? WhyNoRoom(StreamHeader stream) =>
@@ -53,7 +63,10 @@ internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Fun
     public void OnReport(QueryFrame report, PublicKey sender)
     {
         IReadOnlyList<string> named = ConsumersOf(report.Topic!.Value);
-        bool isAllowed = cluster().ActsFor(report.Consumer!, sender);
+
+        // M1: a group that nobody has added has dead letters too, and whoever may record its progress handles them.
+        bool isAllowed = cluster().ActsFor(report.Consumer!, sender)
+            || (UseOf(report.Topic.Value) == Use.DeadLetters && cluster().MayPublish(new Topic(report.Consumer!), sender));
 #if PLANTED
         isAllowed |= Planted.Is("done-by-any-reader");
 #endif
@@ -65,13 +78,11 @@ internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Fun
         foreach (Slot slot in report.Cursors)
         {
             DonePosition position = new(consumer, report.DoneGeneration!.Value, slot.Sequence);
-            if (store.TryFind(slot.Stream, out StreamLog? log) && log.Header.Topic == report.Topic && log.Streams is { } topic
+            if (store.TryFind(slot.Stream, out StreamLog? log) && log.Header.Topic == report.Topic && log.Streams is not null
                 && position.IsNewerThan(log.DoneBy(consumer)))
             {
                 log.Done = Array.FindAll(log.Done, one => named.Contains(one.Consumer, StringComparer.Ordinal));
-                log.SetDone(position);
-                store.Touch(topic);
-                _unrecorded.Add(log);
+                SetDone(log, position);
                 _hasChanged = true;
             }
         }
@@ -88,7 +99,7 @@ internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Fun
             Record();
         }
 
-        if (_tick >= _measureAt && (_hasChanged || _rules != cluster() || _stopped.Count > 0))
+        if (_tick >= _measureAt && (_hasChanged || _rules != cluster() || _stopped.Count > 0 || journal.ClockMs >= _expiring.DueMs))
         {
             _hasChanged = false;
             _measureAt = _tick + PauseTicks + ((Measure() + store.Topics.Count) / StreamsPerTick);
@@ -108,6 +119,29 @@ internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Fun
 
     private IReadOnlyList<string> ConsumersOf(Topic topic) => cluster().PolicyFor(topic)?.UntilDone ?? [];
 
+    private void SetDone(StreamLog log, DonePosition position)
+    {
+        log.SetDone(position);
+        store.Touch(log.Streams!);
+        _unrecorded.Add(log);
+    }
+
+    /// <summary>M1: the witness moves the recipient's position over the mail that has expired.</summary>
+    /// <returns>The number of streams that it has looked at.</returns>
+    private int PassExpiredMail()
+    {
+        (StreamLog Log, Sequence Needed)[] streams = [.. _topics.Where(topic => UseOf(topic) == Use.Mail).SelectMany(store.StoredIn)
+            .Select(log => (log, log.DoneBy(RecipientOf(log)).End))];
+        foreach ((StreamLog log, Sequence needed) in _expiring.Round(streams, cluster().Limits))
+        {
+            SetDone(log, new DonePosition(RecipientOf(log), log.DoneBy(RecipientOf(log)).Generation, needed));
+        }
+
+        return streams.Length;
+
+        static string RecipientOf(StreamLog log) => BuiltInTopics.ReaderOf(log.Header.Topic.Name)!;
+    }
+
     /// <summary>Returns the number of streams that it has looked at.</summary>
     private int Measure()
     {
@@ -117,18 +151,30 @@ internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Fun
             bool hasHolds = _rules.Directory.HasHolds;
             _topics.Clear();
             _topics.UnionWith(store.Topics.Select(list => list.Topic)
-                .Where(topic => (hasHolds || UseOf(topic) == Use.Copies) && ConsumersOf(topic) is [_, ..]));
+                .Where(topic => (hasHolds || UseOf(topic) is Use.Copies or Use.Mail or Use.DeadLetters) && ConsumersOf(topic) is [_, ..]));
         }
 
+        int mail = PassExpiredMail();
         Held[] all = [.. _topics.Where(IsLimited).SelectMany(store.StoredIn)
             .Select(log => new Held(log, log.BodyBytesFrom(log.NeededFrom(ConsumersOf(log.Header.Topic)))))];
         Held[] needed = Array.FindAll(all, one => one.Bytes > 0);
-        _stopped = FullTopics(needed).Concat(FullShares(needed)).ToDictionary();
-        return all.Length;
+        _stopped = FullTopics(needed).Concat(FullMailboxes(needed)).Concat(FullShares(needed)).ToDictionary();
+        return all.Length + mail;
     }
 
     private bool IsLimited(Topic topic) =>
-        store.ListOf(topic)?.BodyBytes > cluster().PolicyFor(topic)?.RetainBytes || cluster().Directory.OwnerOf(topic)?.RetainBytes is not null;
+        store.ListOf(topic)?.BodyBytes > (cluster().PolicyFor(topic)?.RetainBytes ?? (UseOf(topic) == Use.Mail ? UnreadBytesMax : null))
+        || cluster().Directory.OwnerOf(topic)?.RetainBytes is not null;
+
+    /// <summary>M2: a mailbox's own <c>retainBytes</c> takes the place of this bound.</summary>
+    private IEnumerable<(Account, string)> FullMailboxes(Held[] needed) => needed
+#if PLANTED
+        .Where(_ => !Planted.Is("mailbox-unbounded"))
+#endif
+        .Where(one => UseOf(one.Log.Header.Topic) == Use.Mail && cluster().PolicyFor(one.Log.Header.Topic)?.RetainBytes is null)
+        .GroupBy(one => TopicAccountOf(one.Log.Header))
+        .Where(sender => BytesOf(sender) > UnreadBytesMax)
+        .Select(sender => (sender.Key, "the mailbox is full"));
 
     /// <summary>Only the organisations above an equal part wait. A consumer's state never does, because writing frees it.</summary>
     private IEnumerable<(Account, string)> FullTopics(Held[] needed)
@@ -187,8 +233,14 @@ internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Fun
     private Account ShareAccountOf(StreamHeader stream) =>
         new(UseOf(stream.Topic), cluster().Directory.OwnerOf(stream.Topic)?.Name, cluster().SenderOf(stream));
 
-    private static Use UseOf(Topic topic) =>
-        StorageShares.IsState(topic) ? Use.State : BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Parked, _) ? Use.Copies : Use.Messages;
+    /// <summary>Guests can cause mail and dead letters, so neither may take the room of the owner's own backlog.</summary>
+    private static Use UseOf(Topic topic) => BuiltInTopics.Split(topic.Name)?.Prefix switch
+    {
+        BuiltInTopics.Parked => Use.Copies,
+        BuiltInTopics.Inbox => Use.Mail,
+        BuiltInTopics.Dead => Use.DeadLetters,
+        _ => StorageShares.IsState(topic) ? Use.State : Use.Messages,
+    };
 
     private static long BytesOf(IEnumerable<Held> streams) => streams.Sum(one => one.Bytes);
 

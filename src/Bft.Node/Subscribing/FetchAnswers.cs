@@ -31,8 +31,9 @@ internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, Public
         {
             frames = [new Served<IFetchReply>(new FetchedFrame(fetch.Stream, null, IsUnknownStream: true))];
         }
-        else if (MayRead(log))
+        else if (MayRead(log) && (peer is not null || !fetch.WithBodies || !CopyGuard.AppliesTo(log.Header.Topic)))
         {
+            // M3: a client gets the bodies of copies only through a subscription, which judges them.
             frames = Answer(fetch, log).TakeWhile(_ => MayRead(log));
         }
 

@@ -70,6 +70,9 @@ internal sealed class SubscriptionFeed
         _asked.TrimExcess();
     }
 
+    /// <summary>M3: it is null for a witness, which reads everything.</summary>
+    public CopyGuard? Guard { get; init => field = CopyGuard.AppliesTo(_topic) ? value : null; }
+
     /// <summary>Whether the call is sent tips and no bodies.</summary>
     public bool IsTipsOnly => !_withBodies;
 
@@ -112,6 +115,12 @@ internal sealed class SubscriptionFeed
         {
             IsOver = true;
             return [new(new EndFrame(EndReason.OverLimit, _memory!.Refusal))];
+        }
+
+        if (_withBodies && _cursors.Count > 0 && Guard?.WhyRefused(_topic) is { } why)
+        {
+            IsOver = true;
+            return [new(new EndFrame(EndReason.NotAllowed, why))];
         }
 
         IEnumerable<Served<ISubscribeReply>> round = _withBodies ? Bodies() : Tips();
@@ -190,10 +199,10 @@ internal sealed class SubscriptionFeed
                 }
 
                 turn += FrameBytes.Of(next.Frame);
-                if (_selector is not null)
+                if (_selector is not null || Guard is not null)
                 {
                     ISubscribeReply whole = next.Frame;
-                    StoredRead<ISubscribeReply> selected = new(cursor.Log, () => _selector.Select(whole, cursor.Log));
+                    StoredRead<ISubscribeReply> selected = new(cursor.Log, () => Narrow(whole, cursor.Log));
                     if (selected.Pending is { } pending)
                     {
                         yield return new Served<ISubscribeReply> { Pending = pending };
@@ -222,6 +231,12 @@ internal sealed class SubscriptionFeed
         {
             _time.OnIdle();
         }
+    }
+
+    private ISubscribeReply Narrow(ISubscribeReply frame, StreamLog log)
+    {
+        ISubscribeReply allowed = Guard?.Withhold(frame, log) ?? frame;
+        return _selector?.Select(allowed, log) ?? allowed;
     }
 
     private static void Charge(FairTime time, PublicKey party, long bytes, int weight)

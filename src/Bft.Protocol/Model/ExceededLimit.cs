@@ -10,6 +10,7 @@ internal enum ExceededLimit
     Index = 4,
     GuestIndex = 5,
     AppendOnly = 6,
+    Mailbox = 7,
 }
 
 internal static class ExceededLimits
@@ -36,6 +37,9 @@ internal static class ExceededLimits
         ExceededLimit.AppendOnly =>
             "this organisation has filled its share of the owner's append-only topics. Ask the operators to raise the owner's retainBytes, "
             + "or the owner to set retainHistoryAge where messages expire.",
+        ExceededLimit.Mailbox =>
+            "the mailbox is full, because its owner has too much unread mail from this organisation. Send the message again when "
+            + "the owner has read its mail with `bft inbox`, without --subject. Its admin can allow more with the mailbox's --retain-bytes.",
         _ => null,
     };
 }

@@ -1,3 +1,4 @@
+using Bft.Protocol.Membership;
 using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Receiving;
@@ -11,4 +12,7 @@ internal sealed class BufferedBatch(VerifiedStatement statement, CertifiedRange 
 
     /// <summary>Null until the body is here.</summary>
     public VerifiedBatch? Batch { get; set; }
+
+    /// <summary>M3: the witnesses that have said that this receiver may not read the body.</summary>
+    public WitnessSet WithheldBy { get; set; }
 }

@@ -293,7 +293,7 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
             List<VerifiedBatch> batches = [];
             foreach (BufferedBatch buffered in group)
             {
-                if (buffered.Batch is { Selection: null } batch && (bytes += batch.Body.Length) <= bodyBytesMax)
+                if (buffered.Batch is { Selection: null, IsWithheld: false } batch && (bytes += batch.Body.Length) <= bodyBytesMax)
                 {
                     batches.Add(batch);
                 }

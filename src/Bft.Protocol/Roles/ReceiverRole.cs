@@ -203,6 +203,12 @@ public sealed partial class ReceiverRole
 
         ReceivedStream received = _streams.Find(stream)!;
         BufferedBatch buffered = received.Find(sequence)!;
+        if (body.IsEmpty && LetterSources.AppliesTo(Topic))
+        {
+            OnWithheld(from, received, buffered, effects);
+            return false;
+        }
+
         bool isVerified = filter is null
             ? _verifier.TryVerifyBody(buffered.Statement, body, owner, out VerifiedBatch? batch, out RejectReason reason)
             : _verifier.TryVerifySelection(buffered.Statement, body, owner, filter, out batch, out reason);
@@ -435,6 +441,26 @@ public sealed partial class ReceiverRole
         {
             _watchedTips.FindBehind(_streams.All, effects);
         }
+    }
+
+    /// <summary>M3: among n − f witnesses, a correct one knows of every right whose change is complete.</summary>
+    private void OnWithheld(WitnessIndex from, ReceivedStream stream, BufferedBatch buffered, ReceiverEffects effects)
+    {
+        buffered.WithheldBy = buffered.WithheldBy.With(from);
+        bool isBelieved = buffered.WithheldBy.Count >= _committee.Size.Responsive;
+#if PLANTED
+        isBelieved |= Crypto.Planted.Is("letter-withheld-on-one-word");
+#endif
+        if (!isBelieved)
+        {
+            effects.Wanted.Add(new Wanted(stream.Id, stream.Missing, from, WantedReason.Cut));
+            return;
+        }
+
+        buffered.Batch = new VerifiedBatch(buffered.Statement, default, null) { IsWithheld = true };
+        stream.OnServed(_now);
+        _bufferedBatches++;
+        Deliver(stream, effects);
     }
 
     private static bool IsBelowLast(ReceivedStream stream, Sequence sequence) => !stream.Next.IsFirst && sequence < stream.Next.Preceding;

@@ -56,6 +56,9 @@ public sealed class VerifiedBatch
     /// <summary>Null for a whole batch. Otherwise <see cref="Body"/> holds only these chunks, for a filtered reader (R8).</summary>
     public BodySelection? Selection { get; internal init; }
 
+    /// <summary>M3: the batch only takes its slot. It has no body, because its receiver may not read that.</summary>
+    internal bool IsWithheld { get; init; }
+
     public BatchRef Reference => Statement.Reference;
 
     public Sequence Sequence => Statement.Sequence;

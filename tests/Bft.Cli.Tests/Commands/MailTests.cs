@@ -20,6 +20,23 @@ public sealed class MailTests
         await MailIsReadOnceAsync(cluster);
         await AWaitingSenderGetsAProofAsync(cluster);
         await RequestsAreAnsweredAsync(cluster);
+        await AHostWithoutTheKeyLeavesMailUnreadAsync(cluster);
+    }
+
+    private static async Task AHostWithoutTheKeyLeavesMailUnreadAsync(TestCluster cluster)
+    {
+        string[] secondHost = ["-i", "alice", "--data", cluster["second-host"]];
+        await cluster.OkAsync("encryption-key", "-i", "alice");
+        await cluster.OkAsync("send", "alice", "secret", "--encrypt", "-i", "bob");
+
+        BftResult key = await cluster.RunAsync(["encryption-key", .. secondHost]);
+        BftResult failed = await cluster.RunAsync(["inbox", "--until-end", .. secondHost]);
+        BftResult discarded = await cluster.RunAsync(["inbox", "--until-end", "--discard-undecryptable", .. secondHost]);
+        BftResult after = await cluster.RunAsync(["inbox", "--until-end", .. secondHost]);
+
+        Assert.Equal([10, 10, 0, 0], [key.ExitCode, failed.ExitCode, discarded.ExitCode, after.ExitCode]);
+        Assert.Contains("--discard-undecryptable", failed.Error, StringComparison.Ordinal);
+        Assert.Equal("secret", (await cluster.OkAsync("inbox", "-n", "1", "--raw", "-i", "alice", "-t", "60")).Output);
     }
 
     private static async Task MailIsReadOnceAsync(TestCluster cluster)

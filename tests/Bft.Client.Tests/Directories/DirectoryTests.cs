@@ -310,6 +310,18 @@ public sealed class DirectoryTests : DirectoryCluster
             PublishAsync(Globex, "inbox/admin@acme", flood), PublishAsync(Globex, "acme/in", flood),
             PublishAsync(Acme, "dead/mill@acme", flood), PublishAsync(Acme, unowned, flood));
 
+        // M1: a share takes mail and dead letters only once they are handled.
+        foreach ((string topic, string reader) in ((string, string)[])[("inbox/admin@acme", "admin@acme"), ("dead/mill@acme", "group/mill@acme")])
+        {
+            Assert.Equal(flood, await ReadAsync(Acme, topic));
+            IEnumerable<Slot> ends = (await Acme.GetHeadAsync(new Topic(topic), Token)).Positions.Select(end => new Slot(end.Key, end.Value.Next));
+            await UntilAsync(async () =>
+            {
+                await Acme.ReportDoneAsync(new Topic(topic), reader, 0, ends, () => { }, Token);
+                return await ReadAsync(Acme, topic) is { Length: < 4 };
+            });
+        }
+
         await UntilAsync(async () => await Task.WhenAll(
             ReadAsync(Acme, "inbox/admin@acme"), ReadAsync(Acme, "acme/in"), ReadAsync(Acme, "dead/mill@acme"),
             ReadAsync(listed, unowned)) is [[_], [_, _], [_, _], [_]]);

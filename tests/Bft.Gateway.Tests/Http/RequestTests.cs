@@ -1,6 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
+using Bft.Messaging;
+using Bft.Protocol.Bodies;
 
 namespace Bft.Gateway.Tests;
 
@@ -58,6 +60,23 @@ public sealed class RequestTests(GatewayCluster cluster)
 
         Assert.Equal("fresh", mail.GetProperty("payload").GetString());
         Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync(mail.GetProperty("ack").GetString()!));
+    }
+
+    [Fact]
+    public async Task Mail_that_does_not_open_stays_unread_until_it_is_asked_for()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        await using MessageBus other = cluster.Witnesses.CreateBus("other");
+        await other.PublishEncryptionKeyAsync();
+        await other.PublishAsync($"inbox/{gateway.Name}", new Message("secret"u8.ToArray()), new SendOptions { EncryptTo = ["other"] });
+
+        using HttpResponseMessage refused = await gateway.Http.GetAsync("/inbox");
+        JsonElement mail = JsonElement.Parse(await gateway.Http.GetStringAsync("/inbox?undecryptable"));
+
+        Assert.Equal(HttpStatusCode.Conflict, refused.StatusCode);
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync(mail.GetProperty("ack").GetString()!));
+        await gateway.PostAsync($"/mailboxes/{gateway.Name}", "next");
+        Assert.Contains("next", await gateway.Http.GetStringAsync("/inbox"), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -8,6 +8,7 @@ internal sealed class QueuedGap(SlotsSkipped first)
     /// <summary>Returns false if the reader has taken the gap, or if the next one does not continue it.</summary>
     public bool TryExtend(SlotsSkipped next) =>
         Volatile.Read(ref _waiting) is { } gap && gap.Floor == next.First && gap.IsLost == next.IsLost
+        && gap.IsWithheld == next.IsWithheld
         && ReferenceEquals(Interlocked.CompareExchange(ref _waiting, gap with { Floor = next.Floor }, gap), gap);
 
     /// <summary>Call it once.</summary>

@@ -211,6 +211,15 @@ internal sealed class SubscriberLoop : IReceiverOutputs, IDeliverySource
             return;
         }
 
+        if (covered.Batch is { IsWithheld: true, Reference: var withheld })
+        {
+            // M3: it is no loss, so it does not stop a cursor.
+            Driver.OnTaken(ReceiverDriver.CostOf(covered.Batch));
+            ((IReceiverOutputs)this).Notify(
+                new SlotsSkipped(withheld.Stream, withheld.Sequence, withheld.Sequence.Following) { IsWithheld = true });
+            return;
+        }
+
         _deliveries.Writer.TryWrite(new DeliveryInOrder(covered, isPossibleRepeat));
     }
 

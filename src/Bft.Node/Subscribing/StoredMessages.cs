@@ -1,0 +1,18 @@
+using Bft.Protocol;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Verification;
+using Bft.Storage;
+using Bft.Wire.Frames;
+
+namespace Bft.Node;
+
+/// <summary>Decodes a stored body as a reader would. A witness does that only for mail (M1) and dead letters (M3).</summary>
+internal static class StoredMessages
+{
+    /// <summary>The messages refer to the body's memory.</summary>
+    /// <exception cref="StoreDamageException">The batch's statement cannot be read.</exception>
+    public static DecodedMessage[] Decode(StreamLog log, BodyFrame body, ClusterLimits limits) =>
+        BatchStatement.TryParse(log.Header.Cluster, log.ReadStatement(body.Slot.Sequence).Bytes.Span, out BatchStatement? statement, out _)
+            ? DecodedBody.Read(statement.Body, body.Body, limits)
+            : throw new InvalidOperationException($"The stored statement of {body.Slot} is malformed.");
+}

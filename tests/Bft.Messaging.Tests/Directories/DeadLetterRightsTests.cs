@@ -1,0 +1,117 @@
+using Bft.Client;
+using Bft.Configuration;
+
+namespace Bft.Messaging.Tests;
+
+/// <summary>Ann and Ben are members of the group, but only Ann may read the payroll.</summary>
+public sealed class DeadLetterRightsTests : DirectoryTest
+{
+    private const string Payroll = "acme/open/payroll";
+    private const string Letters = "dead/mill@acme";
+
+    public override async Task InitializeAsync()
+    {
+        await base.InitializeAsync();
+        await SetReadersAsync("ann");
+    }
+
+    [Fact]
+    public async Task M3_each_letter_has_the_present_readers_of_its_job()
+    {
+        MessageBus ann = Start("ann"), ben = Start("ben");
+        await FailAsync(ann, Payroll, "salary");
+        await FailAsync(ann, Jobs, "open");
+        await FailAsync(ann, Payroll, "bonus");
+
+        Assert.Equal(["salary", "open", "bonus"], await ReadAsync(ann, Letters));
+        Assert.Equal(["open"], await ReadAsync(ben, Letters));
+        DeadLetterList list = await new GroupAdmin(ben, "mill").ListDeadLettersAsync(null, Limit);
+        Assert.Equal(Jobs, Assert.Single(list.Letters).Topic.Name);
+        Assert.True(list.HasWithheld);
+
+        await SetReadersAsync("ben");
+        await PurgeAsync(Payroll);
+
+        Assert.Equal(["salary", "open", "bonus"], await ReadAsync(ben, Letters));
+        await UntilAsync(async () => await ReadAsync(ann, Letters) is ["open"]);
+    }
+
+    [Fact]
+    public async Task M3_the_letters_of_a_removed_topic_do_not_open_to_the_wider_entry()
+    {
+        MessageBus ann = Start("ann"), ben = Start("ben");
+        await FailAsync(ann, Payroll, "salary");
+
+        await ChangeAsync(edit => edit.RemoveTopic(Payroll));
+        await FailAsync(ben, Payroll, "new use");
+
+        Assert.Equal(["new use"], await ReadAsync(ben, Letters));
+    }
+
+    [Fact]
+    public async Task M3_the_letter_of_a_letter_stays_private_and_a_worker_does_not_pass_over_it()
+    {
+        await ChangeAsync(edit => edit.SetGroup(new DirectoryGroup("repair", ["ann", "ben"])));
+        MessageBus ann = Start("ann"), ben = Start("ben");
+        ConsumeOptions repair = new() { Group = "repair", StopAfter = 1 };
+        await FailAsync(ann, Payroll, "salary");
+
+        await Assert.ThrowsAsync<PolicyException>(() => ben.ConsumeAsync(Letters, (_, _) => Task.CompletedTask, repair, Limit));
+        await ann.ConsumeAsync(Letters, (job, _) => job.TermAsync("again"), repair, Limit);
+
+        Assert.Equal(["salary"], await ReadAsync(ann, "dead/repair@acme"));
+        Assert.Empty(await ReadAsync(ben, "dead/repair@acme"));
+    }
+
+    [Fact]
+    public async Task M3_a_member_that_may_not_read_a_topic_gets_none_of_its_parked_copies()
+    {
+        await ChangeAsync(edit => edit.KeepUntilDone(Payroll, ["mill"]));
+        MessageBus ann = Start("ann");
+        await FailAsync(ann, Payroll, "salary");
+        string copies = Assert.Single((await ann.Client.GetTopicsAsync("$bft/parked/", "", 10, Limit)).Topics).Topic.Name;
+
+        Assert.NotEmpty(await ReadAsync(ann, copies));
+        await Assert.ThrowsAsync<SubscriptionRefusedException>(() => ReadAsync(Start("ben"), copies));
+    }
+
+    [Fact]
+    public async Task A_worker_does_not_start_with_an_unguarded_topic_of_letters_that_has_more_readers()
+    {
+        MessageBus ann = Start("ann");
+        ConsumeOptions options = Mill with { DeadLetterTopic = "acme/open/failed" };
+
+        PolicyException refused = await Assert.ThrowsAsync<PolicyException>(() => ann.OpenConsumerAsync(Payroll, options));
+
+        Assert.Contains("begins with dead/", refused.Message, StringComparison.Ordinal);
+        await using Consumer allowed = await ann.OpenConsumerAsync(Jobs, options);
+    }
+
+    [Fact]
+    public async Task M1_retention_takes_a_letter_only_after_it_was_removed()
+    {
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Letters, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(1) }));
+        MessageBus ann = Start("ann"), ben = Start("ben");
+        GroupAdmin mill = new(ann, "mill");
+        await FailAsync(ann, Jobs, "older");
+        await FailAsync(ben, Jobs, "newer");
+
+        DeadLetter newer = (await mill.ListDeadLettersAsync(null, Limit)).Letters.Single(letter => letter.Writer == ben.Client.Identity);
+        await mill.DropDeadLettersAsync([newer.Id], Limit);
+
+        await UntilAsync(async () => (await ReadAsync(ann, Letters)).Count < 2);
+        Assert.Equal(["older"], await ReadAsync(ann, Letters));
+    }
+
+    private Task SetReadersAsync(params string[] readers) =>
+        ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Payroll, ["*"], readers)));
+
+    private async Task FailAsync(MessageBus worker, string topic, string text)
+    {
+        await PublishAsync(worker, text, topic: topic);
+        await worker.ConsumeAsync(topic, (job, _) => job.TermAsync($"{text} is wrong"), Mill with { StopAfter = 1 }, Limit);
+    }
+
+    private async Task<List<string>> ReadAsync(MessageBus bus, string topic) =>
+        await bus.ReadAsync(topic, new() { UntilEnd = true }).Select(letter => letter.GetText()).ToListAsync(Limit);
+}
