@@ -1,5 +1,6 @@
 using Bft.Configuration;
 using Bft.Node;
+using Bft.Protocol.Model;
 using Bft.Storage;
 using Bft.Wire.Frames;
 
@@ -28,8 +29,18 @@ internal partial class WitnessParty
             Memory = new DirectoryMemory(hasTinyShares ? DirectoryWorld.MemoryBytes : long.MaxValue),
             WorkPerTick = hasTinyShares ? DirectoryWorld.WorkPerTick : DirectoryKeeper.UsualWorkPerTick,
         };
+        _keeper.Held.UnreadBytesMax = Correspondence.UnreadBytesMax;
         _lease = new LeaseQueue(firstTerm: (ulong)Life << 32);
         _keeper.Start(ClockMs);
+    }
+
+    /// <summary>No run is long enough for the built-in ages of mail and dead letters.</summary>
+    private RetentionPolicy? SharedRetentionOf(Topic topic)
+    {
+        RetentionPolicy? policy = _shares?.PolicyOf(File, topic);
+        return policy is { Age: not null } && BuiltInTopics.ReaderOf(topic.Name) is not null
+            ? policy with { Age = TimeSpan.FromMilliseconds(Correspondence.AgeMs) }
+            : policy;
     }
 
     private void Use(ClusterDirectory directory)

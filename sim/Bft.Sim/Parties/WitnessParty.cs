@@ -106,7 +106,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         RetentionPolicy retention = ClusterSetup.RetentionOf(Cluster.Plan, Index.Value);
         return WitnessJournal.Open(
             disk, options, Cluster.Committee, Index, Cluster.Scheme, into.Role, into.Store,
-            topic => _shares?.PolicyOf(File, topic) ?? (topic == Configuration.ClusterDirectory.Topic
+            topic => SharedRetentionOf(topic) ?? (topic == Configuration.ClusterDirectory.Topic
                 ? RetentionPolicy.KeepAll
                 : retention.Keeping(File.EnforcedPromiseOf(topic))));
     }

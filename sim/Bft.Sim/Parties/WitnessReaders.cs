@@ -47,7 +47,10 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
         }
 
         state.Topic = start.Topic;
-        state.Feed = new SubscriptionFeed(witness.Store, () => witness.File, start);
+        state.Feed = new SubscriptionFeed(witness.Store, () => witness.File, start)
+        {
+            Guard = new CopyGuard(witness.Store, () => witness.File, cluster.KeyOf(connection.Client)),
+        };
         if (!start.WithBodies && cluster.ChecksOf(witness).OfType<WholeLists>().FirstOrDefault() is { } check)
         {
             state.FirstList = new(check, [.. witness.Store.StoredIn(start.Topic).Select(log => log.Header.Id)], []);

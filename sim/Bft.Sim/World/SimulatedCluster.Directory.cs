@@ -20,6 +20,15 @@ internal sealed partial class SimulatedCluster
 
     public override IEnumerable<StreamId> SavedStreamsOf(int receiver) => ((ReceiverParty)_parties[receiver]).SavedStreams;
 
+    /// <summary>Before the first event: adds a scenario's own client, which the general checkers take for Byzantine.</summary>
+    public T Add<T>(Func<int, T> newParty)
+        where T : Party
+    {
+        T party = newParty(_parties.Count);
+        Add(party, isByzantine: true);
+        return party;
+    }
+
     /// <summary>A party has evaluated the directory. The checkers are told what it now allows each client.</summary>
     public void OnRules(Party party, IReadOnlyList<Organisation> organisations, Slot[] tips, ClusterFile file)
     {
