@@ -183,6 +183,7 @@ public static class Planted
         new("gateway-reads-at-one-correct", "a run relies on what f + 1 witnesses hold"),
         new("gateway-end-ignores-single-tips", "a search ends with any n − f lists, whatever they show"),
         new("gateway-marks-no-repeats", "the messages that a start routes again are not marked as redelivered"),
+        new("gateway-shares-receipt-batch", "a message with a receipt shares its batch with those of other users"),
         new("gateway-ages-behind-body", "messages expire while their consumer waits for a large body"),
         new("gateway-ignores-delay", "a delayed job enters its queues at once"),
         new("gateway-releases-own-snapshot", "a run tells the witnesses that it is done with its newest snapshot"),

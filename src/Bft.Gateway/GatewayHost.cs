@@ -52,7 +52,8 @@ internal static class GatewayHost
             move.Begin(own, StateTopic.BytesMaxOf(client.Cluster.PolicyFor(own)));
         }
 
-        await using MessageBus bus = client.CreateBus(new BusOptions { OnNotice = monitoring.OnNotice });
+        await using MessageBus bus = client.CreateBus(
+            new BusOptions { OnNotice = monitoring.OnNotice, Publishing = ReceiptRule.ForUsers(PublisherOptions.Default) });
         await RunAllAsync(new GatewayProcess(bus, options, monitoring, folder), isAllInTopic ? move : null, cancellationToken);
         monitoring.ReportOmitted();
         monitoring.Log.Stopped();

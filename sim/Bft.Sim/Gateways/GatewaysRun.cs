@@ -85,6 +85,7 @@ internal sealed class GatewaysRun
 
             Finish();
             new LiveQueueRun(Random, Ledger).Run();
+            new ReceiptsRun(Random, Ledger).Run();
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

@@ -16,6 +16,7 @@ internal sealed class Ledger(GatewaysRun run)
         ["until-done"] = "until-done",
         ["failover"] = "validity",
         ["due-times"] = "validity",
+        ["own-receipts"] = "access-control",
         ["exception"] = "no-crash",
     };
 

@@ -38,7 +38,7 @@ internal sealed class Hub : IDisposable
         Names = new NameMap(Options.Topics, Options.Root);
         CallsForTopics = Math.Max(1, (Client.Cluster.Edge.PerKeyMax ?? CallsByDefault) / 4);
         CatchUps = new CallSlots(Math.Max(1, CallsForTopics / 2));
-        Publishers = new PublisherPool(Client, process.PublisherOptions, CallsForTopics);
+        Publishers = new PublisherPool(Client, ReceiptRule.ForUsers(process.PublisherOptions), CallsForTopics);
         (Topics, Retained, Writer) = (new TopicSet(this), new RetainedStore(this), new TopicWriter(this, Publishers));
         (Unfinished, Readiness) = (new UnfinishedTopics(this), new Readiness(this));
         Holds = new TopicHolds(this);

@@ -66,11 +66,21 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
         ? publishers.EnqueueLargeAsync(publication.Topic, publication.Message, cancellationToken)
         : publishers.EnqueueAsync(publication.Topic, publication.Message, cancellationToken);
 
-    /// <summary>Waits for the certificate, and keeps what a receipt needs.</summary>
-    public async Task<PublishedMessage> PublishAsync(Publication publication, CancellationToken cancellationToken)
+    /// <summary>Waits for the certificate. Only a message with a receipt takes a batch of its own (G5).</summary>
+    public async Task<PublishedMessage> PublishAsync(Publication publication, bool hasReceipt, CancellationToken cancellationToken)
     {
         await Prepare(publication.Topic).WaitAsync(cancellationToken);
-        PublishedMessage published = await publishers.PublishAsync(publication.Topic, publication.Message, cancellationToken);
+        PublishedMessage published;
+        if (hasReceipt)
+        {
+            published = await publishers.PublishAsync(publication.Topic, publication.Message, cancellationToken);
+        }
+        else
+        {
+            PublishTicket ticket = await SendAsync(publication, cancellationToken);
+            published = new PublishedMessage(await ticket.Certified.WaitAsync(cancellationToken), ticket.Position);
+        }
+
         OnCertified(published.Batch);
         return published;
     }

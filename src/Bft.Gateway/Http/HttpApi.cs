@@ -89,6 +89,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         ArgumentException => (400, error.Message.Split(" (Parameter")[0]),
         PublishRefusedException => (403, $"{error.Message} It may still be delivered later, so repeat it with the same Idempotency-Key."),
         PolicyException or SubscriptionRefusedException => (403, error.Message),
+        SharedChunkException => (409, "The receipt would also reveal other messages. Add the parameter neighbours to get it anyway."),
         TooManyTopicsException => (429, error.Message),
         ReplyTimeoutException => (504, error.Message),
         OperationCanceledException => (504, "No quorum certified the message in time. It may still be delivered, so repeat it with the same Idempotency-Key."),
@@ -132,6 +133,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
             ("POST", "requests", { }) =>
                 CallAsync(http, (body, token) => _mailboxes.RequestAsync(http, user, name, body, token), slackMs: 1000),
             ("GET", "inbox", null) => CallAsync(http, (_, token) => _mailboxes.ReadAsync(http, user, token)),
+            ("POST", "inbox", "accept-gaps") => _mailboxes.AcceptGapsAsync(http, user),
             ("POST", "inbox", { }) => CallAsync(http, (body, token) => _mailboxes.AckAsync(http, user, name, body, token)),
             ("POST", "verify", null) => VerifyAsync(http),
             (_, "topics" or "proofs", { }) => throw NotAllowed("GET, POST"),
@@ -185,7 +187,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         Message message = http.Request.Message(body);
         message = isRetained ? message with { Headers = [.. message.Headers!, new(Entry.RetainHeader, "1"u8.ToArray())] } : message;
         message = new Envelope { Id = http.Request.Id(), Time = hub.Writer.TimeFor(topic, message.Subject, isRetained) }.Wrap(message);
-        PublishedMessage published = await hub.Writer.PublishAsync(new(topic, message), cancellationToken);
+        PublishedMessage published = await hub.Writer.PublishAsync(new(topic, message), wantsReceipt, cancellationToken);
         await http.AnswerAsync(fields =>
         {
             fields.WriteString("topic", topic.Name);

@@ -7,18 +7,18 @@ namespace Bft.Gateway;
 /// <remarks>The inbox's cursor is on one process's disk, so a standby needs this to pass over what another has finished.</remarks>
 internal sealed class InboxProgress
 {
-    private const string Kind = "inbox";
-
     /// <summary>The stream that has been quiet for longest is forgotten, so a standby may repeat its mail.</summary>
     private const int StreamsMax = 4096;
 
     private readonly OrderedDictionary<StreamId, MessagePosition> _last = []; // bound: StreamsMax
     private readonly StateStore _state;
+    private readonly string _kind;
 
-    public InboxProgress(StateStore state)
+    public InboxProgress(StateStore state, string kind = "inbox")
     {
         _state = state;
-        state.Load<string>(Kind, (_, text) =>
+        _kind = kind;
+        state.Load<string>(kind, (_, text) =>
         {
             MessagePosition last = MessagePosition.TryParse(text, out MessagePosition saved)
                 ? saved
@@ -35,12 +35,12 @@ internal sealed class InboxProgress
     {
         if (!_last.Remove(mail.Stream) && _last.Count >= StreamsMax)
         {
-            _state.Put(Kind, _last.GetAt(0).Key.ToString(), null);
+            _state.Put(_kind, _last.GetAt(0).Key.ToString(), null);
             _last.RemoveAt(0);
         }
 
         _last.Add(mail.Stream, mail);
-        _state.Put(Kind, mail.Stream.ToString(), mail.ToString());
+        _state.Put(_kind, mail.Stream.ToString(), mail.ToString());
         return _state.SaveAsync();
     }
 }

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -10,9 +11,11 @@ namespace Bft.Gateway;
 internal sealed class Mailboxes(Hub hub)
 {
     private static readonly TimeSpan OpenTimeout = TimeSpan.FromSeconds(10);
+    private static readonly Task Never = new TaskCompletionSource().Task;
 
     private readonly Lock _gate = new();
     private readonly InboxProgress _progress = new(hub.State);
+    private readonly InboxGaps _gaps = new(hub.State);
     private readonly TaskCompletionSource _hasRead = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Channel<ReceivedMessage>? _inbox; // holds the oldest message until it is acknowledged
     private TaskCompletionSource _stopFilling = new();
@@ -27,10 +30,18 @@ internal sealed class Mailboxes(Hub hub)
         bool wantsReceipt = http.Request.Flag("receipt");
         SendOptions options = new() { MsgId = http.Request.Id(), WaitForAck = http.Request.Time("wait") };
         SendResult sent = await hub.Bus.SendAsync(recipient, http.Request.Message(body), options, cancellationToken);
+        bool isAccepted = options.WaitForAck is not null;
+        if (wantsReceipt && isAccepted
+            && !(sent.Acceptance is { } acceptance && ReceiptRule.ShowsOneMessage(hub.Client.Cluster.Committee.Cluster, acceptance)))
+        {
+            throw new Problem(409, "The mail was accepted, so do not send it again. There is no receipt, because it would "
+                + "reveal the recipient's answers to others. The recipient must upgrade Bft.");
+        }
+
         await http.AnswerAsync(fields =>
         {
             MessageJson.WritePosition(fields, sent.Published.MessagePosition);
-            fields.WriteBoolean("accepted", sent.Acceptance is not null);
+            fields.WriteBoolean("accepted", isAccepted);
             if (wantsReceipt)
             {
                 fields.WriteBase64String("receipt", (sent.Acceptance ?? sent.Published.ToReceipt()).Encode());
@@ -54,9 +65,10 @@ internal sealed class Mailboxes(Hub hub)
 
     public async Task ReadAsync(HttpContext http, User user, CancellationToken cancellationToken)
     {
-        http.Request.Allow("timeout", "undecryptable");
+        http.Request.Allow("timeout", "undecryptable", "allowGaps");
         bool undecryptable = http.Request.Flag("undecryptable");
         ChannelReader<ReceivedMessage> inbox = Open(user, undecryptable: undecryptable);
+        Task gapFound = http.Request.Flag("allowGaps") ? Never : hub.StateLock.Locked(() => _gaps.Found);
         ReceivedMessage? message;
         try
         {
@@ -64,7 +76,8 @@ internal sealed class Mailboxes(Hub hub)
             while (!inbox.TryPeek(out message) || IsExpired(message))
             {
                 inbox = Open(user, outdated: message is null ? null : inbox, undecryptable);
-                if (!await inbox.WaitToReadAsync(cancellationToken))
+                Task<bool> filled = inbox.WaitToReadAsync(cancellationToken).AsTask();
+                if (await Task.WhenAny(filled, gapFound) == gapFound || !await filled)
                 {
                     message = null;
                     break;
@@ -79,6 +92,12 @@ internal sealed class Mailboxes(Hub hub)
         {
             _ = Open(user);
             throw ProblemOf(held);
+        }
+
+        if (gapFound.IsCompleted)
+        {
+            throw new Problem(410, "Retention or a restore has taken mail that was not read. "
+                + "To go on without it, POST /inbox/accept-gaps, or read with the parameter allowGaps.");
         }
 
         _ = message is null ? null : Open(hub.Access.Renew(user) ?? throw Problem.Revoked);
@@ -114,6 +133,14 @@ internal sealed class Mailboxes(Hub hub)
 
         await saved.WaitAsync(cancellationToken);
         http.Response.StatusCode = StatusCodes.Status204NoContent;
+    }
+
+    public Task AcceptGapsAsync(HttpContext http, User user)
+    {
+        http.Request.Allow();
+        Open(user);
+        http.Response.StatusCode = StatusCodes.Status204NoContent;
+        return hub.StateLock.Locked(_gaps.AcceptAsync);
     }
 
     private static Topic InboxOf(string client) => new($"inbox/{client}");
@@ -168,7 +195,8 @@ internal sealed class Mailboxes(Hub hub)
                 || (undecryptable ?? _includesUndecryptable) != _includesUndecryptable)
             {
                 _includesUndecryptable = undecryptable ?? false;
-                IAsyncEnumerable<ReceivedMessage> messages = hub.Bus.ReadInboxAsync(new() { IncludeUndecryptable = _includesUndecryptable });
+                IAsyncEnumerable<ReceivedMessage> messages = hub.Bus.ReadInboxAsync(
+                    new() { IncludeUndecryptable = _includesUndecryptable, AllowGaps = true, OnSkipped = OnSkipped });
                 _inbox?.Writer.TryComplete();
                 _inbox = Channel.CreateBounded<ReceivedMessage>(1);
                 _stopFilling.TrySetResult();
@@ -177,6 +205,14 @@ internal sealed class Mailboxes(Hub hub)
             }
 
             return _inbox.Reader;
+        }
+    }
+
+    private void OnSkipped(SlotsSkipped gap)
+    {
+        using (hub.StateLock.Enter())
+        {
+            _gaps.OnSkipped(gap, _progress);
         }
     }
 

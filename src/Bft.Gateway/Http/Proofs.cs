@@ -124,7 +124,7 @@ internal sealed class Proofs(Hub hub) : IDisposable
 
     private async Task SendReceiptAsync(HttpContext http, Topic topic, string text)
     {
-        http.Request.Allow("timestamp");
+        http.Request.Allow("timestamp", "neighbours");
         MessagePosition position = MessagePosition.TryParse(text, out MessagePosition parsed)
             ? parsed
             : throw new Problem(400, "A position is STREAM:SEQUENCE:INDEX, with all 64 digits of the stream's id.");
@@ -132,7 +132,12 @@ internal sealed class Proofs(Hub hub) : IDisposable
         limit.CancelAfter(ReceiptTimeout);
         try
         {
-            Receipt receipt = await _relay.GetReceiptAsync(topic, position, http.Request.Flag("timestamp"), limit.Token)
+            // A public topic has nothing to hide.
+            bool hasTimestamp = http.Request.Flag("timestamp");
+            Task<Receipt?> making = http.Request.Flag("neighbours") || hub.Options.PublicTopics.Contains(topic)
+                ? _relay.GetReceiptWithNeighboursAsync(topic, position, hasTimestamp, limit.Token)
+                : _relay.GetReceiptAsync(topic, position, hasTimestamp, limit.Token);
+            Receipt receipt = await making
                 ?? throw new Problem(404, "The topic has no message at this position, or it was deleted.");
             http.Response.ContentType = ContentType;
             await http.Response.Body.WriteAsync(receipt.Encode(), limit.Token);

@@ -62,6 +62,49 @@ public sealed class GapTests(GatewayCluster cluster)
         Assert.Equal("new", first.GetProperty("payload").GetString());
     }
 
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task Mail_that_was_deleted_unread_stops_the_inbox_until_that_is_accepted()
+    {
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw", "other"], Groups = [] });
+        string settings = await File.ReadAllTextAsync(witnesses.ClusterFilePath);
+        await File.WriteAllTextAsync(
+            witnesses.ClusterFilePath, settings.Replace("gw\": {", "gw\": {retainAge: 3s, ", StringComparison.Ordinal));
+        for (int witness = 0; witness < 4; witness++)
+        {
+            await witnesses.StopWitnessAsync(witness);
+            await witnesses.StartWitnessAsync(witness);
+        }
+
+        await using LocalGateway gateway = new(witnesses, "gw", options => options);
+        await using MessageBus sender = witnesses.CreateBus("other");
+        await gateway.StartAsync();
+        Assert.Equal(HttpStatusCode.NoContent, await StatusAsync("/inbox?timeout=500ms"));
+        await sender.SendAsync("gw", TestMessages.Of("", "read"));
+        await gateway.PostAsync((await NextAsync()).GetProperty("ack").GetString()!);
+        await gateway.StopAsync();
+        await sender.SendAsync("gw", TestMessages.Of("", "lost"));
+        await WhenDeletedAsync(witnesses, "gw", "inbox/gw");
+
+        await gateway.StartAsync();
+        Assert.Equal(HttpStatusCode.Gone, await StatusAsync("/inbox"));
+        await gateway.RestartAsync();
+        Assert.Equal(HttpStatusCode.Gone, await StatusAsync("/inbox"));
+        Assert.Equal(HttpStatusCode.NoContent, await StatusAsync("/inbox?allowGaps&timeout=100ms"));
+
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync("/inbox/accept-gaps"));
+        await sender.SendAsync("gw", TestMessages.Of("", "next"));
+        Assert.Equal("next", (await NextAsync()).GetProperty("payload").GetString());
+
+        async Task<JsonElement> NextAsync() => JsonElement.Parse(await gateway.Http.GetStringAsync("/inbox"));
+
+        async Task<HttpStatusCode> StatusAsync(string path)
+        {
+            using HttpResponseMessage answer = await gateway.Http.GetAsync(path);
+            return answer.StatusCode;
+        }
+    }
+
     /// <summary>Waits until no witness has a message of the topic.</summary>
     private static async Task WhenDeletedAsync(BftTestCluster witnesses, string reader, string topic)
     {

@@ -1,0 +1,47 @@
+using Bft.Client;
+
+namespace Bft.Gateway;
+
+/// <summary>Remembers that unread mail is gone, until a user accepts that. Callers must hold the state's lock.</summary>
+/// <remarks>The inbox's cursor cannot do it, because on a standby's disk it also misses the mail that another has finished.</remarks>
+internal sealed class InboxGaps
+{
+    private const string Kind = "inbox-gap";
+    private const string Key = "open";
+
+    private readonly StateStore _state;
+    private readonly InboxProgress _reported; // so that no later run finds the same gap again
+    private TaskCompletionSource _found = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public InboxGaps(StateStore state)
+    {
+        _state = state;
+        _reported = new InboxProgress(state, "inbox-gone");
+        state.Load<string>(Kind, (_, _) => _found.TrySetResult());
+    }
+
+    /// <summary>Is complete while there is a gap that nobody has accepted.</summary>
+    public Task Found => _found.Task;
+
+    public void OnSkipped(SlotsSkipped gap, InboxProgress acknowledged)
+    {
+        MessagePosition last = new(gap.Stream, gap.Floor.Preceding, 0);
+        if (!acknowledged.Covers(last) && !_reported.Covers(last))
+        {
+            _state.Put(Kind, Key, last.ToString());
+            _ = _reported.SaveAsync(last);
+            _found.TrySetResult();
+        }
+    }
+
+    public Task AcceptAsync()
+    {
+        if (_found.Task.IsCompleted)
+        {
+            _found = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            _state.Put(Kind, Key, null);
+        }
+
+        return _state.SaveAsync();
+    }
+}
