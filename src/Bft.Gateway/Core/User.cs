@@ -1,3 +1,4 @@
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
 namespace Bft.Gateway;
@@ -17,6 +18,16 @@ internal sealed record User(string Name, IReadOnlyList<string> Publish, IReadOnl
     public bool MayPublish(Topic topic) => Covers(Publish, topic.Name);
 
     public bool MayRead(Topic topic) => Covers(Read, topic.Name);
+
+    /// <summary>Tells whether it may take all messages of a topic or pattern, where the gateway cannot leave any out.</summary>
+    /// <remarks>Dead letters may copy the jobs of any topic.</remarks>
+    public bool MayReadWhole(string topic) =>
+        Covers(Read, Intersect([$"{LetterSources.Prefix}*"], topic).Any() ? "*" : topic);
+
+    /// <summary>Tells whether a message is a dead letter whose job the patterns do not cover, or may not.</summary>
+    public static bool Withholds(IReadOnlyList<string> read, Entry entry) =>
+        LetterSources.AppliesTo(entry.Topic) && !Covers(read, "*")
+        && (entry.Error is not null || LetterSources.Of(entry.Message).Any(source => !Covers(read, source.Topic.Name)));
 
     /// <summary>Returns the patterns that have no topic in common with these topics and patterns.</summary>
     public static List<string> Unmatched(IReadOnlyList<string> patterns, IReadOnlyList<string> topics) =>

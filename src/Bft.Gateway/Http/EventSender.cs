@@ -51,9 +51,9 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
             }
 
             long flushedAt = 0, idAt = 0;
-            while (!start.Feed.IsBarred && hub.Access.Renew(user)?.MayRead(start.Feed.Topic) == true)
+            while (!start.Feed.IsBarred && hub.Access.Renew(user) is { } present && present.MayRead(start.Feed.Topic))
             {
-                Take(start.Feed, reader, source);
+                Take(start.Feed, reader, source, present);
                 WriteEvents();
                 if (_isAtGap)
                 {
@@ -97,7 +97,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
         }
     }
 
-    private void Take(TopicFeed feed, FeedReader reader, EventIds.Source source)
+    private void Take(TopicFeed feed, FeedReader reader, EventIds.Source source, User present)
     {
         using (hub.StateLock.Enter())
         {
@@ -118,7 +118,8 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
 
                 source.OnMoved(entry.Position.Stream);
                 _hasMovedSinceId = true;
-                if (!entry.IsHidden(hub.Time) && filter?.Matches(entry.Message.Subject) != false)
+                if (!entry.IsHidden(hub.Time) && filter?.Matches(entry.Message.Subject) != false
+                    && !User.Withholds(present.Read, entry))
                 {
                     _events.Add((entry, source.Current(), null));
                     (bytes, _hasMovedSinceId) = (bytes + entry.Bytes, _events[^1].Id is null);

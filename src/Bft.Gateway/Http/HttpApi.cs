@@ -109,7 +109,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         if (proof is not null)
         {
             await LearnRightAsync(http, user, proof.Topic, isPublishing: false);
-            await Proofs.ServeAsync(http, proof with { Topic = Readable(proof.Topic.Name, user) }, user);
+            await Proofs.ServeAsync(http, proof with { Topic = WhollyReadable(proof.Topic.Name, user) }, user);
             return;
         }
 
@@ -127,7 +127,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
                 CallAsync(http, (body, token) => PublishAsync(http, topic, body, token)),
             ("POST", "cursors", { }) => CallAsync(http, (body, _) => _events.CommitAsync(http, user, name, body)),
             ("DELETE", "cursors", { }) => _events.DeleteAsync(http, user, name),
-            ("POST", "queues", { }) => Queues.FetchAsync(http, user, Readable(name, user)),
+            ("POST", "queues", { }) => Queues.FetchAsync(http, user, WhollyReadable(name, user)),
             ("POST", "jobs", { }) => Queues.EndAsync(http, user, name),
             ("POST", "mailboxes", { }) => CallAsync(http, (body, token) => _mailboxes.SendAsync(http, user, name, body, token)),
             ("POST", "requests", { }) =>
@@ -173,6 +173,10 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
     }
 
     private Topic Readable(string name, User user) => Find(name, user.MayRead, hub.Topics.MayRead, "read");
+
+    private Topic WhollyReadable(string name, User user) => Readable(name, user) is var topic && user.MayReadWhole(name)
+        ? topic
+        : throw new Problem(403, "Dead letters may copy the jobs of any topic, so this route needs \"*\" in the user's list 'read'.");
 
     private Topic Find(string name, Func<Topic, bool> userMay, Func<Topic, bool> keyMay, string what) =>
         new Topic(name) is var topic && userMay(topic) && keyMay(topic) ? topic

@@ -89,7 +89,7 @@ internal sealed class Proofs(Hub hub) : IDisposable
         try
         {
             Task feed = _relay.WriteFeedAsync(from, http.Response.Body, over.Token);
-            while (!feed.IsCompleted && (user is null || hub.Access.Renew(user)?.MayRead(topic) == true))
+            while (!feed.IsCompleted && (user is null || hub.Access.Renew(user)?.MayReadWhole(topic.Name) == true))
             {
                 await feed.WaitAsync(TimeSpan.FromSeconds(1), CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }

@@ -45,7 +45,7 @@ internal sealed class Queues(Hub hub)
         {
             Consumer consumer = await member.Opened.WaitAsync(limit.Token);
             IReadOnlyList<Job> fetched = await consumer.FetchAsync(count, limit.Token);
-            if (hub.Access.Renew(user) is not { } present || !present.MayRead(topic)
+            if (hub.Access.Renew(user) is not { } present || !present.MayReadWhole(topic.Name)
                 || !present.MayRead(new Topic($"group/{FullNameOf(group)}")))
             {
                 await Task.WhenAll(fetched.Select(job => job.NakAsync(reason: "The user who fetched the job had lost the right.")));

@@ -137,7 +137,7 @@ internal sealed class AmqpClient
     /// <exception cref="AmqpException">The user may not take messages from queues, or delete anything.</exception>
     public void RequireRead(bool needsMessages = false)
     {
-        if (!User.MayRead(Feed.Topic) || (needsMessages && !Feed.MayRead))
+        if (!User.MayReadWhole(Feed.Topic.Name) || (needsMessages && !Feed.MayRead))
         {
             throw new AmqpException(
                 ReplyCode.AccessRefused, $"the user or the gateway's key may not read the topic of vhost '{Host.Name}'");
@@ -150,7 +150,7 @@ internal sealed class AmqpClient
         User? present = Hub.Access.Renew(User);
         User = present ?? User with { Publish = [], Read = [] };
         bool mayStay = State.ConsumerCount > 0
-            ? User.MayRead(Feed.Topic) && Feed.MayRead
+            ? User.MayReadWhole(Feed.Topic.Name) && Feed.MayRead
             : User.MayRead(Feed.Topic) || User.MayPublish(Feed.Topic);
         if (!mayStay)
         {

@@ -108,7 +108,8 @@ internal sealed class RetainedRun(DeliveryQueue queue, Filter filter, (Backlog B
 
     private Outgoing? Find(string name)
     {
-        if (Hub.Retained.Find(name) is not { } entry || entry.Number >= _before || !User.Covers(queue.Read, entry.Topic.Name))
+        if (Hub.Retained.Find(name) is not { } entry || entry.Number >= _before || !User.Covers(queue.Read, entry.Topic.Name)
+            || User.Withholds(queue.Read, entry))
         {
             return null;
         }

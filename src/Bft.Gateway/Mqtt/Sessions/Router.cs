@@ -97,6 +97,12 @@ internal sealed class Router(Hub hub)
     /// <summary>Filters that overlap give one message, with the highest QoS and all identifiers.</summary>
     private Outgoing? Choose(DeliveryQueue queue, Entry entry, Backlog? backlog)
     {
+        // Only users who may read all dead letters can join a shared group that gets any.
+        if (!queue.IsShared && User.Withholds(queue.Read, entry))
+        {
+            return null;
+        }
+
         Outgoing? outgoing = null;
         foreach (Dictionary<DeliveryQueue, Filter> queues in _matched)
         {

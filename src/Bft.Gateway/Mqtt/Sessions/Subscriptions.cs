@@ -32,7 +32,7 @@ internal sealed class Subscriptions(Router router, Action wake)
         session.Queue.Topics.All(user.MayRead)
         && session.Filters.Values.All(filter =>
             (filter.IsShared ? filter.Topics : ScopeOf(filter.Pattern, session.User.Read))
-            .All(topic => User.Covers(user.Read, topic))));
+            .All(topic => filter.IsShared ? user.MayReadWhole(topic) : User.Covers(user.Read, topic))));
 
     /// <summary>Moves a session to the shared groups that fit its user's present rights and the gateway's present topics.</summary>
     public void Regroup(MqttSession session)
@@ -45,7 +45,7 @@ internal sealed class Subscriptions(Router router, Action wake)
         foreach (Filter old in session.Groups.Keys.Select(text => session.Filters[text]).ToArray())
         {
             Filter filter = old with { Topics = ScopeOf(old.Pattern, user.Read) };
-            if (filter.Topics.Length > 0 && filter.GroupKey != old.GroupKey)
+            if (filter.Topics.Length > 0 && filter.Topics.All(user.MayReadWhole) && filter.GroupKey != old.GroupKey)
             {
                 Add(session, filter);
                 Save(session, filter.Text);
@@ -73,6 +73,8 @@ internal sealed class Subscriptions(Router router, Action wake)
 
         MqttSubscribeReasonCode? refusal =
             scope.Length == 0 ? Refuse(Reason.NotAuthorized, "matches no topic of this gateway that the user may read")
+            : filter.IsShared && !scope.All(session.User.MayReadWhole)
+                ? Refuse(Reason.NotAuthorized, "would share dead letters, which needs the right to read all topics")
             : !isNew ? null
             : !_hub.Topics.AreReady(scope) ? Refuse(Reason.UnspecifiedError, "cannot start, because its topic cannot be read yet")
             : session.Filters.Count >= _hub.Limits.SessionSubscriptions ? Refuse(Reason.QuotaExceeded, "exceeds --limit session-subscriptions")

@@ -1,0 +1,30 @@
+using System.Net;
+using MQTTnet.Packets;
+using static Bft.Gateway.Tests.TestMessages;
+
+namespace Bft.Gateway.Tests;
+
+[Collection(GatewayClusterCollection.Name)]
+public sealed class DeadLetterRightsTests(GatewayCluster cluster)
+{
+    [Fact]
+    public async Task A_user_gets_only_the_dead_letters_of_jobs_that_it_may_read()
+    {
+        const string Letters = "dead/rights";
+        string hash = PasswordHash.Of("secret"u8, PasswordHash.IterationsMin).ToString();
+        UserFile users = UserFile.Parse($"users: [{{name: ann, password: '{hash}', read: ['dead/*', 'group/*', open]}}]", "users.yaml");
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Topics = [new(Letters)], Users = users });
+        gateway.Http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("ann:secret"u8));
+        using RawMqtt client = await gateway.ConnectAsync("ann", change: Login("ann", "secret"));
+        await client.SubscribeAsync($"{Letters}/#");
+
+        await gateway.PublishAsOtherAsync(Letters, Of("", "salary", "dead-topic=payroll"), Of("", "rate", "dead-topic=open"));
+
+        Assert.Equal(["rate"], await client.TakeAsync(1));
+        Assert.Equal("rate", (await EventStreamTests.ReadAsync(gateway, $"/topics/{Letters}", 1))[0].Data.GetProperty("payload").GetString());
+        Assert.Equal(HttpStatusCode.Forbidden, await gateway.PostAsync($"/proofs/{Letters}"));
+        Assert.Equal(HttpStatusCode.Forbidden, await gateway.PostAsync($"/queues/{Letters}?group=workers"));
+        await client.SendAsync(new MqttSubscribePacket { PacketIdentifier = 9, TopicFilters = [new() { Topic = $"$share/g/{Letters}/#" }] });
+        Assert.Equal([MQTTnet.Protocol.MqttSubscribeReasonCode.NotAuthorized], (await client.ReadAsync<MqttSubAckPacket>()).ReasonCodes);
+    }
+}
