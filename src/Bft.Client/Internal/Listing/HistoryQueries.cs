@@ -81,7 +81,17 @@ internal sealed class HistoryQueries(IHistoryHost host)
             };
         }
 
-        return options with { StartAt = start, Tail = null, Since = null, UntilEnd = false };
+        // The subscription reads these for as long as it runs, and the application may go on changing its own.
+        return options with
+        {
+            StartAt = start?.Copy(),
+            Until = options.Until?.Copy(),
+            KnownEnd = options.KnownEnd?.Copy(),
+            Subjects = options.Subjects?.ToArray(),
+            Tail = null,
+            Since = null,
+            UntilEnd = false,
+        };
     }
 
     private void CheckPosition(Cursor? position, TopicEnd end, CursorStore? saved = null, SubscriptionOptions? reader = null)
