@@ -19,7 +19,8 @@ public sealed class DeliveredBatch
     private readonly CertifiedRange _range;
     private readonly ClusterLimits _limits;
     private readonly int[]? _selected; // the positions that match the filter; null without one
-    private readonly DecodedMessage[][] _blocks;
+    private readonly SubjectFilter? _filter;
+    private DecodedMessage[][]? _blocks; // made when first needed, which a loop over single messages never does
     private DecodedMessage[]? _joined;
 
     /// <param name="covered">With its body, which is copied and stays the caller's.</param>
@@ -32,14 +33,10 @@ public sealed class DeliveredBatch
         _body = new OwnedBody(covered.Batch, limits);
         _range = covered.Range;
         _limits = limits;
-        _blocks = Decode(filter);
+        _filter = filter;
+        _selected = filter is null ? null : _body.PositionsOf(filter);
         Cost = ReceiverDriver.CostOf(covered.Batch);
         IsRedelivery = isRedelivery;
-        if (filter is not null)
-        {
-            _selected = [.. Enumerable.Range(0, Count).Where(position => MessageAt(position).Error != DecodeError.NotSelected)];
-        }
-
         FirstPosition = NextSelected(Math.Min(firstPosition, Count));
     }
 
@@ -99,7 +96,7 @@ public sealed class DeliveredBatch
     /// of thousands of messages, the indexer is faster.
     /// </remarks>
     public ReadOnlySpan<DecodedMessage> Messages =>
-        _blocks is [var only] ? only : _joined ??= [.. _blocks.SelectMany(block => block)];
+        Blocks is [var only] ? only : _joined ??= [.. Blocks.SelectMany(block => block)];
 
     /// <summary>The position of the batch's first message in its topic's order, or null if it was not read in order.</summary>
     public OrderPosition? OrderPosition => Placement is null ? null : new OrderPosition(Placement.Position);
@@ -122,8 +119,10 @@ public sealed class DeliveredBatch
 
     internal long Cost { get; }
 
+    private DecodedMessage[][] Blocks => _blocks ??= Decode();
+
     /// <summary>The message at this position.</summary>
-    public Delivery this[int position] => new(this, position, MessageAt(position));
+    public Delivery this[int position] => new(this, position, Blocks[position / BlockMessages][position % BlockMessages]);
 
     /// <summary>Makes a receipt for the messages at these positions, or for all that were delivered if none is given.</summary>
     /// <remarks>It hashes the whole batch once. The receipt proves any <see cref="OrderPosition"/> too.</remarks>
@@ -170,6 +169,21 @@ public sealed class DeliveredBatch
         ? new CursorPosition(CursorSlot.Sequence.Following, Statement.Digest)
         : new CursorPosition(CursorSlot.Sequence, Statement.Digest, MessagesTaken: next);
 
+    /// <summary>Returns the messages in a pooled array, which goes to <see cref="ReturnMessages"/>. Their bytes are the batch's.</summary>
+    internal DecodedMessage[] RentMessages()
+    {
+        DecodedMessage[] pooled = ArrayPool<DecodedMessage>.Shared.Rent(Count);
+        _body.Decode(_filter, _limits, pooled.AsSpan(0, Count));
+        return pooled;
+    }
+
+    internal void ReturnMessages(DecodedMessage[] pooled)
+    {
+        // The pool would keep the chunks alive.
+        pooled.AsSpan(0, Count).Clear();
+        ArrayPool<DecodedMessage>.Shared.Return(pooled);
+    }
+
     private static DecodedMessage[][] BlocksOf(ReadOnlySpan<DecodedMessage> messages)
     {
         DecodedMessage[][] blocks = new DecodedMessage[(messages.Length + BlockMessages - 1) / BlockMessages][];
@@ -182,20 +196,13 @@ public sealed class DeliveredBatch
         return blocks;
     }
 
-    private DecodedMessage[][] Decode(SubjectFilter? filter)
+    private DecodedMessage[][] Decode()
     {
-        DecodedMessage[] pooled = ArrayPool<DecodedMessage>.Shared.Rent(Count);
-        Span<DecodedMessage> messages = pooled.AsSpan(0, Count);
-        _body.Decode(filter, _limits, messages);
-        DecodedMessage[][] blocks = BlocksOf(messages);
-
-        // The pool would keep the chunks alive.
-        messages.Clear();
-        ArrayPool<DecodedMessage>.Shared.Return(pooled);
+        DecodedMessage[] pooled = RentMessages();
+        DecodedMessage[][] blocks = BlocksOf(pooled.AsSpan(0, Count));
+        ReturnMessages(pooled);
         return blocks;
     }
-
-    private ref readonly DecodedMessage MessageAt(int position) => ref _blocks[position / BlockMessages][position % BlockMessages];
 
     /// <summary>R8: a witness may send the whole body to a reader of some subjects, whose receipt must not show the rest.</summary>
     private IReadOnlyCollection<int> OrSelected(IReadOnlyCollection<int> positions) =>

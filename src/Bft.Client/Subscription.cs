@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Bft.Protocol;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Cursor = Bft.Protocol.Receiving.Cursor;
 using CursorPosition = Bft.Protocol.Receiving.CursorPosition;
@@ -25,6 +26,7 @@ public sealed class Subscription : ISubscription
     private bool _isClosed; // guarded: what is taken after the cursor's end would not be in it
     private int _loops; // guarded: a running loop may still take the rest of its batch
     private DeliveredBatch? _current;
+    private DecodedMessage[]? _messages; // of the current batch; pooled, because each delivery takes a copy of its entry
     private TopicEvent? _news; // a purge or gaps that a follower has yet to get
     private int _taken;
 
@@ -99,7 +101,8 @@ public sealed class Subscription : ISubscription
                 while (_taken < _current!.Count)
                 {
                     cancellationToken.ThrowIfCancellationRequested();
-                    Delivery next = _current[_taken];
+                    _messages ??= _current.RentMessages();
+                    Delivery next = new(_current, _taken, _messages[_taken]);
                     _taken = _current.NextSelected(_taken + 1);
                     yield return next;
                 }
@@ -380,6 +383,11 @@ public sealed class Subscription : ISubscription
         {
             _current = null;
             _loop.OnTaken(batch.Cost);
+            if (_messages is { } messages)
+            {
+                _messages = null;
+                batch.ReturnMessages(messages);
+            }
         }
     }
 }

@@ -11,7 +11,7 @@ public static class FetchExtensions
     /// <param name="client">The client.</param>
     /// <param name="read">How far the application has read the topic. The positions must lie before that.</param>
     /// <param name="positions">The messages to read.</param>
-    /// <param name="onFound">Gets each message once. Its memory is reused after the call.</param>
+    /// <param name="onFound">Gets each message once.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The positions that retention or a purge has deleted.</returns>
     /// <exception cref="SubscriptionException">The client may not read the topic.</exception>

@@ -15,6 +15,6 @@ internal static class Neighbours
             : [.. chunks.Where(chunk => PositionsIn(chunk).Any(wanted.Contains)).SelectMany(PositionsIn).Except(wanted).Order()];
     }
 
-    private static IEnumerable<int> PositionsIn(ChunkEntry chunk) =>
+    public static IEnumerable<int> PositionsIn(ChunkEntry chunk) =>
         chunk.Runs.SelectMany(run => Enumerable.Range(run.First, run.Count));
 }

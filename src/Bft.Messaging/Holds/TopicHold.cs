@@ -87,7 +87,7 @@ public sealed class TopicHold : IAsyncDisposable
     /// <summary>Passes on the verified messages at some positions, from the topic or from their copies.</summary>
     /// <param name="read">How far the application has read the topic. The positions must lie before that.</param>
     /// <param name="positions">The messages to read.</param>
-    /// <param name="onFound">Gets each message once. Its memory is reused after the call.</param>
+    /// <param name="onFound">Gets each message once.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The positions that are deleted and have no copy.</returns>
     public Task<IReadOnlyList<MessagePosition>> FetchAsync(

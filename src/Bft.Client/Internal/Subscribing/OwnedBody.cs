@@ -48,6 +48,11 @@ internal sealed class OwnedBody
     /// <summary>What the table says about the chunks.</summary>
     public IReadOnlyList<ChunkEntry> Chunks => _table?.Entries ?? [];
 
+    /// <summary>Returns the positions that match a filter, ascending. Without a table, each has an error to deliver.</summary>
+    public int[] PositionsOf(SubjectFilter filter) => _table is null
+        ? [.. Enumerable.Range(0, Statement.Statement.Body.MessageCount)]
+        : [.. _table.Entries.Where(chunk => filter.Matches(chunk.Subject)).SelectMany(Neighbours.PositionsIn).Order()];
+
     /// <summary>Puts each message at its position. Those that the filter leaves out are marked as not selected.</summary>
     public void Decode(SubjectFilter? filter, ClusterLimits limits, Span<DecodedMessage> messages)
     {
