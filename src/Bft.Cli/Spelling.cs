@@ -8,7 +8,7 @@ internal static class Spelling
         Nearest(word, names) is { } name ? $" Did you mean '{name}'?" : "";
 
     /// <summary>A name is near if a few slips lead to it, or else if it is the only one that begins with the word.</summary>
-    public static string? Nearest(string word, IEnumerable<string> names)
+    private static string? Nearest(string word, IEnumerable<string> names)
     {
         string[] all = [.. names.Where(name => name != word).Distinct(StringComparer.Ordinal)];
         int slipsMax = word.TrimStart('-').Length <= 5 ? 1 : 2;

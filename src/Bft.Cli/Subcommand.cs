@@ -47,15 +47,6 @@ internal sealed class Subcommand : Command
         init => HelpWithExamples.Add(this, value);
     }
 
-    /// <summary>Makes a command, and a twin with its older name that is in no list.</summary>
-    public static Command[] Renamed(string name, string olderName, Func<string, Command> create)
-    {
-        Command older = create(olderName);
-        older.Hidden = true;
-        older.Description += $" This is the older name of '{name}'.";
-        return [create(name), older];
-    }
-
     /// <summary>Brings the process's signals to the command that runs.</summary>
     internal sealed class Invocation(Interruption interruption) : InvocationConfiguration
     {

@@ -8,7 +8,7 @@ namespace Bft.Cli;
 /// <summary>What is wrong with a command line: one sentence about the first slip, and where to read on.</summary>
 internal static class UsageProblem
 {
-    /// <summary>The words of other tools, with the commands that they mean here.</summary>
+    /// <summary>The words of other tools, with the commands and options that they mean here.</summary>
     private static readonly Dictionary<string, string> Synonyms = new(StringComparer.Ordinal)
     {
         ["create"] = "add",
@@ -21,6 +21,12 @@ internal static class UsageProblem
         ["update"] = "edit",
         ["produce"] = "publish",
         ["read"] = "subscribe",
+        ["topics"] = "topic list",
+        ["--output"] = "--out",
+        ["--export"] = "--out",
+        ["--delete"] = "--remove",
+        ["--since"] = "--from",
+        ["--to"] = "--from",
     };
 
     /// <summary>Null when nothing is wrong, or when help was asked for.</summary>
@@ -58,7 +64,7 @@ internal static class UsageProblem
     };
 
     private static string Unknown(Command command, string word) =>
-        word.StartsWith('-') ? $"unknown option '{word}'.{Spelling.Suggest(word.Split('=')[0], OptionsOf(command))}"
+        word.StartsWith('-') ? $"unknown option '{word}'.{Suggest(word.Split('=')[0], [.. OptionsOf(command)])}"
         : command.Subcommands.Count > 0 ? $"unknown command '{word}'.{AdviceOn(command, word)}"
         : $"unexpected argument '{word}'. Put quotes around values that contain spaces.";
 
@@ -68,11 +74,15 @@ internal static class UsageProblem
     private static string AdviceOn(Command command, string word)
     {
         string[] names = [.. command.Subcommands.Where(one => !one.Hidden).Select(one => one.Name)];
-        string? meant = Array.Find(names, name => name == Synonyms.GetValueOrDefault(word)) ?? Spelling.Nearest(word, names);
-        return meant is not null ? $" Did you mean '{meant}'?"
+        return Suggest(word, names) is [_, ..] suggestion ? suggestion
             : command is RootCommand ? ""
             : $" The commands are {string.Join(", ", names)}.";
     }
+
+    private static string Suggest(string word, string[] names) =>
+        Synonyms.TryGetValue(word, out string? meant) && names.Contains(meant.Split(' ')[0])
+            ? $" Did you mean '{meant}'?"
+            : Spelling.Suggest(word, names);
 
     /// <summary>The parser takes `publish --mesage` for a topic. After `--` it is one.</summary>
     private static string? OptionInPlaceOfArgument(ParseResult parse) =>

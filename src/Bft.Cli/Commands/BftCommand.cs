@@ -12,15 +12,8 @@ internal static class BftCommand
     private static readonly RootCommand Root = Create();
 
     /// <summary>Reads a command line. A message, topic or name may begin with '@': no word stands for what is in a file.</summary>
-    public static ParseResult Parse(IReadOnlyList<string> words)
-    {
-        ParserConfiguration configuration = new() { ResponseFileTokenReplacer = null };
-        ParseResult parse = Root.Parse(words, configuration);
-        return Queues.QueuesCommand.AsListing(parse) is { } listing && Root.Parse(listing, configuration) is var other
-            && UsageProblem.Of(other) is null
-            ? other
-            : parse;
-    }
+    public static ParseResult Parse(IReadOnlyList<string> words) =>
+        Root.Parse(words, new ParserConfiguration { ResponseFileTokenReplacer = null });
 
     private static RootCommand Create()
     {
@@ -42,7 +35,6 @@ internal static class BftCommand
             PublishCommand.Create(),
             SubscribeCommand.Create(),
             Orders.OrderCommand.Create(),
-            TopicsCommand.Create(),
             CursorsCommand.Create(),
             JournalCommand.Create(),
             LagCommand.Create(),

@@ -36,10 +36,10 @@ internal static class CursorsCommand
             {
                 Takes = [TopicName, Name, Subject, .. Client],
             },
-            .. Subcommand.Renamed("remove", "delete", name => new Subcommand(name, "Remove a cursor. The topic's messages stay.", DeleteAsync)
+            new Subcommand("remove", "Remove a cursor. The topic's messages stay.", DeleteAsync)
             {
                 Takes = [TopicName, Name, Subject, .. Client],
-            }),
+            },
             .. Client,
         ],
         Examples = """
@@ -92,7 +92,7 @@ internal static class CursorsCommand
         table.Show(session, "This identity has no cursors here. `bft subscribe --cursor NAME` creates one.");
         if (connection.Client.Cursors.CountUnnamed() is > 0 and int unnamed)
         {
-            session.Note($"Cursors of an earlier version appear after their next use ({unnamed} here). Reset, delete and lag find them by name.");
+            session.Note($"Cursors of an earlier version appear after their next use ({unnamed} here). Reset, remove and lag find them by name.");
         }
     }
 

@@ -50,16 +50,11 @@ internal static class DeadCommand
             {
                 Takes = [GroupConnection.Group, Ids, All, Topic, .. common],
             },
-        };
-        foreach (Command remove in Subcommand.Renamed("remove", "drop", name =>
-            new Subcommand(name, "Take dead letters off the list for good.", Running(DropAsync))
+            new Subcommand("remove", "Take dead letters off the list for good.", Running(DropAsync))
             {
                 Takes = [GroupConnection.Group, Ids, All, Topic, .. common],
-            }))
-        {
-            command.Add(remove);
-        }
-
+            },
+        };
         Array.ForEach([command, .. command.Subcommands], one => HelpWithExamples.Add(one, Examples));
         return command;
     }

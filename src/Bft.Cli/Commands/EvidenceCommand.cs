@@ -10,7 +10,7 @@ namespace Bft.Cli.Commands;
 /// <summary>`bft evidence`: who is proven faulty, as the witnesses know it.</summary>
 internal static class EvidenceCommand
 {
-    private static readonly Option<string?> Out = new("--out", "-o", "--export")
+    private static readonly Option<string?> Out = new("--out", "-o")
     {
         HelpName = "DIR",
         Description = "Save each piece of evidence as a file in this directory, for `bft verify`.",

@@ -83,8 +83,8 @@ internal static class TopicCommand
             },
             new Subcommand("list", "List the topics with their sizes, and then the entries that give them rights and retention.", ListAsync)
             {
-                Takes = [.. TopicsCommand.Choices, .. DirectoryRun.ToRead],
-                Examples = $"Examples:\n  bft topic list\n  bft topic list inbox/ --all --json\n\n{TopicsCommand.Explanation}",
+                Takes = [.. StoredTopics.Choices, .. DirectoryRun.ToRead],
+                Examples = $"Examples:\n  bft topic list\n  bft topic list inbox/ --all --json\n\n{StoredTopics.Explanation}",
             },
             new Subcommand("show", "Show the entry that applies to a topic.", ShowAsync)
             {
@@ -215,12 +215,12 @@ internal static class TopicCommand
 
     private static async Task ListAsync(Session session)
     {
-        TopicsCommand.Check(session);
+        StoredTopics.Check(session);
         await using Connection connection = DirectoryRun.Open(session);
         ClusterFile cluster = await DirectoryRun.ReadAsync(session, connection, connection.Client.Directory.RefreshAsync);
-        await TopicsCommand.ShowAsync(session, connection);
+        await StoredTopics.ShowAsync(session, connection);
         session.Answer("");
-        string prefix = session.Get(TopicsCommand.Prefix) ?? "";
+        string prefix = session.Get(StoredTopics.Prefix) ?? "";
         TextTable table = new("ENTRY", "PUBLISH", "READ", "KEEPS", "FROM");
         foreach ((DirectoryTopic topic, PolicySource source) in EntryFields.TopicsOf(cluster))
         {

@@ -11,7 +11,7 @@ internal static class GroupResetCommand
 {
     private static readonly Option<string> Topic = new("--topic") { HelpName = "TOPIC", Description = "The topic of the jobs.", Required = true };
 
-    private static readonly Option<string> From = new("--from", "--since", "--to")
+    private static readonly Option<string> From = new("--from")
     {
         HelpName = $"{StartOptions.Earliest}|{StartOptions.Latest}|TIME|DATE",
         Description = "Continue at the oldest retained job, with new jobs only, or with the jobs that were stored within a time, "

@@ -10,7 +10,7 @@ internal static class SystemAuthorities
 {
     /// <summary>These talk only to witnesses and a collector, and start no program that would inherit the variables.</summary>
     private static readonly string[] NotNeededBy =
-        ["publish", "subscribe", "send", "request", "status", "topics", "export", "client", "topic", "group", "directory"];
+        ["publish", "subscribe", "send", "request", "status", "export", "client", "topic", "group", "directory"];
 
     /// <summary>The scheme does not matter, because a proxy or a redirection can add TLS to any address.</summary>
     private static bool HasCollector => TelemetryExport.SignalVariables.Append(TelemetryExport.EndpointVariable)

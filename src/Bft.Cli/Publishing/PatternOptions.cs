@@ -17,7 +17,7 @@ internal static class PatternOptions
         Description = "Publish --file or standard input as one large message, in parts. Readers get all of it or nothing.",
     };
 
-    public static Option<bool> Delete { get; } = new("--remove", "--delete") { Description = "Remove --key from what `bft subscribe --last-per-key` shows." };
+    public static Option<bool> Delete { get; } = new("--remove") { Description = "Remove --key from what `bft subscribe --last-per-key` shows." };
 
     public static Option<string?> Group { get; } = new("--group", "-g")
     {

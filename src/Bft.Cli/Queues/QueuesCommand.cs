@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.CommandLine.Parsing;
 using Bft.Cli.Clusters;
 using Bft.Cli.Messaging;
 using Bft.Cli.Output;
@@ -39,21 +38,6 @@ internal static class QueuesCommand
             two minutes. Its last figures are still shown. For a consumer group, use `bft group show`.
             """,
     };
-
-    /// <summary>
-    /// A gateway may have the name of a subcommand, and `bft queues purge` then lists it. So a line that the subcommand refuses
-    /// is returned with that word as the argument. Any other line gives null.
-    /// </summary>
-    public static string[]? AsListing(ParseResult parse)
-    {
-        if (parse.CommandResult is not { Parent: CommandResult parent, IdentifierToken: var name }
-            || !parent.Command.Arguments.Contains(GatewayName) || UsageProblem.Of(parse) is null)
-        {
-            return null;
-        }
-
-        return [.. parse.Tokens.Where(token => !ReferenceEquals(token, name)).Select(token => token.Value), "--", name.Value];
-    }
 
     private static async Task RunAsync(Session session)
     {

@@ -58,7 +58,7 @@ internal static class SubscribeOptions
         Description = "Save a receipt even if it also holds messages that were not printed, because they share a chunk.",
     };
 
-    public static Option<string?> Output { get; } = new("--out", "-o", "--output")
+    public static Option<string?> Output { get; } = new("--out", "-o")
     {
         HelpName = "FILE",
         Description = "Write to this file instead of standard output. The file is replaced when the first message "

@@ -74,7 +74,7 @@ public sealed class DiskFaultTests(RunningCluster running)
 
         BftResult[] results = await Task.WhenAll(
             stopped.RunAsync("publish", "news", "--message", "x", "--receipt", receipt, "--timeout", "100ms"),
-            stopped.RunAsync("subscribe", "news", "--output", output, "--timeout", "100ms"));
+            stopped.RunAsync("subscribe", "news", "--out", output, "--timeout", "100ms"));
 
         Assert.All(results, result => Assert.Equal((int)ExitCode.Unreachable, result.ExitCode));
         Assert.Equal(("old", "old"), (await File.ReadAllTextAsync(receipt), await File.ReadAllTextAsync(output)));

@@ -117,10 +117,12 @@ public sealed class EventTests(RunningCluster running)
         await _cluster.OkAsync("publish", "shapes2", "one");
         await _cluster.OkAsync("subscribe", "shapes", "--cursor", "shape", "--until-end");
 
-        Assert.Equal(2, (await EventsAsync("topics", "shapes", "--limit", "1")).Length);
+        Assert.Equal(
+            ["topic", "more"],
+            (await EventsAsync("topic", "list", "shapes", "--limit", "1")).Take(2).Select(one => one.GetProperty("event").GetString()));
         Assert.Single(await EventsAsync("cursors", "reset", "shapes", "shape"));
         Assert.Single(await EventsAsync("lag", "shapes"));
-        Assert.Single(await EventsAsync("cursors", "delete", "shapes", "shape"));
+        Assert.Single(await EventsAsync("cursors", "remove", "shapes", "shape"));
         Assert.Single(await EventsAsync("export", "shapes", "--out", _cluster["shapes.bft"]));
         Assert.Single(await EventsAsync("verify", _cluster["shapes.bft"]));
     }

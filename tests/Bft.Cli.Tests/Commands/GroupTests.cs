@@ -21,14 +21,14 @@ public sealed class GroupTests
         Assert.Matches($@"{ids[0]} +jobs +client +1 +bad \\x1b\[2J +The command exited with code 1", (await cluster.OkAsync("dead", "list", "mill")).Output);
         Assert.EndsWith("\n\nbad \\x1b[2J\n", (await cluster.OkAsync("dead", "show", "mill", ids[0][..6])).Output, StringComparison.Ordinal);
         Assert.Equal("worse\n", (await cluster.OkAsync("dead", "show", "mill", ids[1], "--raw")).Output);
-        Assert.Equal(10, (await cluster.RunAsync("dead", "drop", "mill", ids[1], "ffffffffffff")).ExitCode);
+        Assert.Equal(10, (await cluster.RunAsync("dead", "remove", "mill", ids[1], "ffffffffffff")).ExitCode);
 
-        Assert.Single(await EventsAsync(cluster, "dead", "drop", "mill", ids[0]));
+        Assert.Single(await EventsAsync(cluster, "dead", "remove", "mill", ids[0]));
         Assert.Equal(ids[1], Assert.Single(await EventsAsync(cluster, "dead", "retry", "mill", "--all")).GetProperty("id").GetString());
         Assert.Matches(@"\njobs +1 +0 +0 +\d+ \w+ ago +0\n", (await cluster.OkAsync("group", "show", "mill")).Output);
         Assert.Equal("worse\n", (await cluster.OkAsync("consume", "jobs", "--group", "mill", "--count", "1", "--raw")).Output);
 
-        string[] reset = ["group", "reset", "mill", "--topic", "jobs", "--to", "earliest"];
+        string[] reset = ["group", "reset", "mill", "--topic", "jobs", "--from", "earliest"];
         Assert.StartsWith("The reset runs 3 jobs again and skips 0 jobs.", (await cluster.OkAsync([.. reset, "--dry-run"])).Output, StringComparison.Ordinal);
         Assert.Equal(3, (await EventsAsync(cluster, reset))[0].GetProperty("repeated").GetInt32());
         Assert.Equal(3, (await cluster.OkAsync("lag", "jobs", "--group", "mill", "--json")).Events[0].GetProperty("messages").GetInt32());
@@ -39,11 +39,11 @@ public sealed class GroupTests
 
     [Theory]
     [InlineData("dead retry mill", 1, "either the ids of dead letters or --all")]
-    [InlineData("dead drop mill 3fa9 --all", 1, "either the ids of dead letters or --all")]
+    [InlineData("dead remove mill 3fa9 --all", 1, "either the ids of dead letters or --all")]
     [InlineData("dead list mill", 10, "\n  \"group/mill\": {publish:")]
     [InlineData("consume jobs --group mill", 10, "\n  \"group/mill\": {publish:")]
     [InlineData("publish jobs -m x --group mill --capacity 2", 10, "\n  \"group/mill\": {publish:")]
-    [InlineData("group reset mill --topic jobs --to newest", 1, "--from takes earliest, latest")]
+    [InlineData("group reset mill --topic jobs --from newest", 1, "--from takes earliest, latest")]
     [InlineData("lag jobs --name nobody", 1, "no progress of a consumer 'nobody'")]
     public async Task A_mistake_is_explained_before_any_witness_is_asked(string command, int code, string sentence)
     {

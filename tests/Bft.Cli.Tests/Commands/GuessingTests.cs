@@ -23,25 +23,14 @@ public sealed class GuessingTests(RunningCluster running) : IClassFixture<Runnin
             Regex.Matches(RootHelp.Commands, @"(?m)^  (\S+)").Select(line => line.Groups[1].Value).Order(StringComparer.Ordinal));
     }
 
-    [Theory]
-    [InlineData("", "topics")]
-    [InlineData("dead", "drop")]
-    [InlineData("cursors", "delete")]
-    public void An_older_command_is_in_no_list_and_keeps_its_help(string parent, string name)
+    [Fact]
+    public void A_gateway_with_the_name_of_a_subcommand_is_listed_after_two_hyphens()
     {
-        string[] path = parent.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        ParseResult parse = BftCommand.Parse(["queues", "--", "purge"]);
 
-        Assert.DoesNotMatch($@"(?m)^  {name}\b", HelpOf(path));
-        Assert.Matches($@"Usage:\n.* {name} ", HelpOf([.. path, name]));
+        Assert.Null(UsageProblem.Of(parse));
+        Assert.Equal("queues", parse.CommandResult.Command.Name);
     }
-
-    [Theory]
-    [InlineData("subscribe", "--output", "--out,")]
-    [InlineData("evidence", "--export", "--out")]
-    [InlineData("group reset", "--to", "--from,")]
-    [InlineData("publish", "--delete", "--remove")]
-    public void An_older_flag_stands_only_on_the_line_of_its_successor(string command, string older, string successor) => Assert.Contains(
-        successor, Assert.Single(HelpOf(command.Split(' ')).Split('\n'), line => Regex.IsMatch(line, $@"{older}\b")), StringComparison.Ordinal);
 
     [Fact]
     public void Optional_arguments_look_optional()
@@ -56,6 +45,14 @@ public sealed class GuessingTests(RunningCluster running) : IClassFixture<Runnin
     [InlineData("groups", "'group'")]
     [InlineData("topic delete news", "'remove'")]
     [InlineData("queues delete jobs", "'remove'")]
+    [InlineData("topics", "'topic list'")]
+    [InlineData("dead drop mill --all", "'remove'")]
+    [InlineData("cursors delete news ledger", "'remove'")]
+    [InlineData("subscribe news --output file", "'--out'")]
+    [InlineData("evidence --export folder", "'--out'")]
+    [InlineData("group reset mill --topic jobs --to latest", "'--from'")]
+    [InlineData("group reset mill --topic jobs --since 1h", "'--from'")]
+    [InlineData("publish rates --key EURUSD --delete", "'--remove'")]
     [InlineData("subscribe news --cursr c", "'--cursor'")]
     [InlineData("publish news --subjct a", "'--subject'")]
     [InlineData("publish news hi --jsno", "'--json'")]

@@ -43,7 +43,7 @@ public sealed class HistoryTests(RunningCluster running)
         Assert.Equal(0, await LagAsync());
 
         Assert.Equal(1, (await _cluster.RunAsync("cursors", "reset", "ledger", "bokos")).ExitCode);
-        await _cluster.OkAsync("cursors", "delete", "ledger", "books");
+        await _cluster.OkAsync("cursors", "remove", "ledger", "books");
         Assert.Equal(1, (await _cluster.RunAsync("lag", "ledger", "--cursor", "books")).ExitCode);
 
         async Task<long> LagAsync() =>
@@ -59,7 +59,7 @@ public sealed class HistoryTests(RunningCluster running)
 
         await _cluster.OkAsync("lag", "busy", "--cursor", "live");
         Assert.Equal(3, (await _cluster.RunAsync("cursors", "reset", "busy", "live")).ExitCode);
-        Assert.Equal(3, (await _cluster.RunAsync("cursors", "delete", "busy", "live")).ExitCode);
+        Assert.Equal(3, (await _cluster.RunAsync("cursors", "remove", "busy", "live")).ExitCode);
     }
 
     [Fact]
@@ -71,14 +71,14 @@ public sealed class HistoryTests(RunningCluster running)
             set -e; cd {_cluster.Root}
             $BFT context add here --cluster cluster --identity client -q
             cd /; $BFT publish by-context hello -q; $BFT subscribe by-context --until-end --raw -q; echo
-            BFT_CLUSTER=/none $BFT topics by-context --context here --json | cut -d, -f2
-            BFT_CLUSTER=/none $BFT topics 2>/dev/null || echo $?
-            $BFT topics --context other 2>&1 || true
-            $BFT context remove here -q; $BFT topics 2>/dev/null || echo $?
+            BFT_CLUSTER=/none $BFT topic list by-context --context here --json | sed -n 1p | cut -d, -f2
+            BFT_CLUSTER=/none $BFT topic list 2>/dev/null || echo $?
+            $BFT topic list --context other 2>&1 || true
+            $BFT context remove here -q; $BFT topic list 2>/dev/null || echo $?
             """,
             ("XDG_CONFIG_HOME", _cluster["config"]));
 
-        Assert.Equal("hello\n\"topic\":\"by-context\"\n1\nbft topics: there is no context 'other'. The contexts are here.\n1\n", result.Output);
+        Assert.Equal("hello\n\"topic\":\"by-context\"\n1\nbft topic list: there is no context 'other'. The contexts are here.\n1\n", result.Output);
     }
 
     [Theory]

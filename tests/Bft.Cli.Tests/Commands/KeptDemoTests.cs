@@ -26,7 +26,7 @@ public sealed class KeptDemoTests(KeptDemo demo) : IClassFixture<KeptDemo>
         {
             await Task.WhenAll(witnesses.Select(witness => witness.SeenAsync(" ready ")));
 
-            BftResult result = await BftProcess.RunAsync("evidence", "--cluster", yaml, "--identity", "alice", "--timeout", "30s", "--json", "--export", temporary["proofs"]);
+            BftResult result = await BftProcess.RunAsync("evidence", "--cluster", yaml, "--identity", "alice", "--timeout", "30s", "--json", "--out", temporary["proofs"]);
             BftResult text = await BftProcess.RunAsync("evidence", "--cluster", yaml, "--identity", "alice", "--timeout", "30s");
             BftResult quiet = await BftProcess.RunAsync("evidence", "--cluster", yaml, "--identity", "alice", "--timeout", "30s", "--quiet");
 

@@ -141,7 +141,7 @@ public sealed class PatternTests(RunningCluster running)
     [Fact]
     public async Task Duplicates_are_dropped_and_only_last_values_are_shown_on_request()
     {
-        string[][] messages = [["--key", "a", "-m", "1", "--id", "x"], ["--key", "a", "-m", "1", "--id", "x"], ["--key", "b", "-m", "2"], ["--key", "b", "--delete"], ["--key", "a", "-m", "3"]];
+        string[][] messages = [["--key", "a", "-m", "1", "--id", "x"], ["--key", "a", "-m", "1", "--id", "x"], ["--key", "b", "-m", "2"], ["--key", "b", "--remove"], ["--key", "a", "-m", "3"]];
         foreach (string[] message in messages)
         {
             await _cluster.RunAsync(["publish", "table", .. message]);
@@ -173,10 +173,10 @@ public sealed class PatternTests(RunningCluster running)
     [InlineData("consume jobs --exec ./missing.sh", 1, "./missing.sh does not exist")]
     [InlineData("reply --exec ./missing.sh", 1, "./missing.sh does not exist")]
     [InlineData("publish jobs -m x --delay -5s", 1, "not a valid duration")]
-    [InlineData("publish jobs --key k --delete --delay 5s", 1, "cannot be used with --delay")]
+    [InlineData("publish jobs --key k --remove --delay 5s", 1, "cannot be used with --delay")]
     [InlineData("publish jobs -m x --encrypt-to nobody", 10, "no client named 'nobody'")]
     [InlineData("publish jobs -m x --capacity 2", 1, "need each other")]
-    [InlineData("publish jobs --delete", 1, "--remove needs --key")]
+    [InlineData("publish jobs --remove", 1, "--remove needs --key")]
     [InlineData("publish jobs --chunked -m x", 1, "cannot be used with --message")]
     [InlineData("consume jobs --exec true --concurrency 0", 1, "--concurrency must be")]
     [InlineData("consume jobs --exec true --concurrency 4 --max-ack-pending 2", 1, "--max-ack-pending must be from 4")]

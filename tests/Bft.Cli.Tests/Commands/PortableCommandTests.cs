@@ -54,7 +54,7 @@ public sealed class PortableCommandTests(RunningCluster running)
                 "check", "client", "committee", "completion", "consume", "context", "cursors", "dashboard", "dead",
                 "directory", "encryption-key", "evidence", "export",
                 "gateway", "group", "help", "identity", "inbox", "init", "journal", "lag", "order", "publish", "queues", "reply",
-                "request", "send", "status", "subscribe", "topic", "topics", "verify", "witness",
+                "request", "send", "status", "subscribe", "topic", "verify", "witness",
             ],
             commands.Where(name => LinuxOnlyCommands.WhyUnavailable(name, isLinux: false) is null).Order());
     }

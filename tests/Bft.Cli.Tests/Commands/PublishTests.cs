@@ -63,7 +63,7 @@ public sealed class PublishTests(RunningCluster running)
 
         BftResult published = await _cluster.RunAsync(input, "publish", "many", "--lines", "-");
         string output = _cluster.Write("many.out", "replaced"u8);
-        BftResult received = await _cluster.RunAsync("subscribe", "many", "--count", "50000", "--raw", "--output", output);
+        BftResult received = await _cluster.RunAsync("subscribe", "many", "--count", "50000", "--raw", "--out", output);
 
         Assert.True(published.ExitCode == 0, published.ToString());
         Assert.Contains("50,000 messages", published.Output, StringComparison.Ordinal);

@@ -28,9 +28,6 @@ public sealed class QueuesTests
         Assert.Equal([null, "red\e[31m"], events.Select(one => one.TryGetProperty("name", out JsonElement name) ? name.GetString() : null));
         Assert.Equal(1, (await cluster.RunAsync("queues", "nobody", "-i", "other")).ExitCode);
 
-        // A gateway may have the name of a subcommand.
-        Assert.Contains("'purge' has no report", (await cluster.OkAsync("queues", "purge", "-i", "other")).Output, StringComparison.Ordinal);
-
         Task PublishAsync(string identity, string report, params string[] more) =>
             cluster.OkAsync(["publish", "gateway-status/edge", "--message", report, "-i", identity, .. more]);
 

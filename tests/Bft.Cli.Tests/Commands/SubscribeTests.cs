@@ -31,8 +31,8 @@ public sealed class SubscribeTests(RunningCluster running)
         await _cluster.RunAsync("1\n2\n3\n4\n5\n"u8.ToArray(), "publish", "cursors", "--lines", "-");
         string output = _cluster["cursor.out"];
 
-        BftResult first = await _cluster.RunAsync("subscribe", "cursors", "--cursor", "ledger", "--count", "2", "--raw", "--output", output);
-        BftResult second = await _cluster.RunAsync("subscribe", "cursors", "--from", "cursor", "--cursor", "ledger", "--count", "3", "--raw", "--output", output);
+        BftResult first = await _cluster.RunAsync("subscribe", "cursors", "--cursor", "ledger", "--count", "2", "--raw", "--out", output);
+        BftResult second = await _cluster.RunAsync("subscribe", "cursors", "--from", "cursor", "--cursor", "ledger", "--count", "3", "--raw", "--out", output);
 
         Assert.True(first.ExitCode == 0, first.ToString());
         Assert.True(second.ExitCode == 0, second.ToString());
@@ -62,7 +62,7 @@ public sealed class SubscribeTests(RunningCluster running)
         await _cluster.RunAsync("publish", name, "--message", "x");
 
         BftResult traced = await BftProcess.ShellAsync(
-            $"strace -f --seccomp-bpf -y -e trace=fsync,fdatasync $BFT subscribe {name} --count 1 --output {_cluster[name]} "
+            $"strace -f --seccomp-bpf -y -e trace=fsync,fdatasync $BFT subscribe {name} --count 1 --out {_cluster[name]} "
             + $"--cluster {_cluster.Yaml} {(hasCursor ? "--cursor kept" : "")}");
 
         Assert.True(traced.ExitCode == 0, traced.ToString());

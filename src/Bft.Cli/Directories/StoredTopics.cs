@@ -5,10 +5,10 @@ using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Protocol.Model;
 
-namespace Bft.Cli.Commands;
+namespace Bft.Cli.Directories;
 
-/// <summary>Lists the topics that this identity may read, for `bft topic list` and its older form `bft topics`.</summary>
-internal static class TopicsCommand
+/// <summary>The first table of `bft topic list`: the topics that have messages, and that this identity may read.</summary>
+internal static class StoredTopics
 {
     private const int LimitByDefault = 100;
 
@@ -29,14 +29,6 @@ internal static class TopicsCommand
         """;
 
     public static Symbol[] Choices => [Prefix, Limit, After, All];
-
-    public static Command Create() => new Subcommand(
-        "topics", "List the topics that this identity may read. `bft topic list` also shows their rights.", RunAsync)
-    {
-        Hidden = true,
-        Takes = [.. Choices, Options.Cluster, Options.Identity, Connection.AnswerTime, .. HostOptions.OfClient],
-        Examples = $"Examples:\n  bft topics\n  bft topics inbox/ --all --json\n\n{Explanation}",
-    };
 
     /// <exception cref="CommandException">An option is invalid.</exception>
     public static void Check(Session session)
@@ -83,13 +75,6 @@ internal static class TopicsCommand
         {
             session.Note("The figures are the witnesses' claims, merged from a quorum. They are not verified.");
         }
-    }
-
-    private static async Task RunAsync(Session session)
-    {
-        Check(session);
-        await using Connection connection = Connection.OpenToAsk(session);
-        await ShowAsync(session, connection);
     }
 
     private static void Add(Session session, TextTable table, TopicInfo topic)
