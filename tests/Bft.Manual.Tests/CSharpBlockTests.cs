@@ -9,7 +9,8 @@ public sealed class CSharpBlockTests : IDisposable
 {
     private readonly TemporaryDirectory _directory = new();
 
-    public static TheoryData<string> Pages => [.. Page.All.Where(page => page.Programs.Count > 0).Select(page => page.Name)];
+    public static TheoryData<string> Pages =>
+        [.. Page.All.Concat(Page.Released).Where(page => page.Programs.Count > 0).Select(page => page.Name)];
 
     [Theory]
     [MemberData(nameof(Pages))]

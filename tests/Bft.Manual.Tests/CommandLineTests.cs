@@ -35,11 +35,7 @@ public sealed class CommandLineTests
     [Fact]
     public void The_commands_and_options_in_sentences_and_comments_exist()
     {
-        string[] mentions =
-        [
-            .. Page.All.SelectMany(page => page.InlineCode).Select(code => code.Replace('\n', ' ')),
-            .. Blocks.SelectMany(block => Regex.Matches(block.Code, "(?<=// )bft .*")).Select(comment => comment.Value),
-        ];
+        string[] mentions = [.. Page.All.SelectMany(page => page.Mentions)];
 
         Assert.NotEmpty(mentions.SelectMany(CommandLine.CallsIn));
         Assert.All(mentions, mention => Assert.All(CommandLine.CallsIn(mention), call => Assert.Null(CommandLine.UnknownNameIn(call))));
@@ -49,7 +45,7 @@ public sealed class CommandLineTests
     [InlineData("for i in 0 1; do bft node --index $i > w-$i.log 2>&1 & done", "node --index 1")]
     [InlineData("until bft status &> /dev/null; do sleep 1; done # bft comment", "status")]
     [InlineData("echo 'a | b' | X=1 ./bft publish t \\\n  --lines - && source <(bft completion bash)", "publish t --lines -;completion bash")]
-    [InlineData("docker compose exec gateway bft topics; helm -n bft install bft .; helm -n bft status", "topics")]
+    [InlineData("docker compose exec gateway bft queues; helm -n bft install bft .; helm -n bft status", "queues")]
     public void Calls_are_found_wherever_a_shell_would_start_them(string shell, string calls) =>
         Assert.Equal(calls, string.Join(';', CommandLine.CallsIn(shell).Select(call => string.Join(' ', call))));
 

@@ -18,6 +18,7 @@ Dictionary<string, Func<Task>> parts = new()
 {
     ["base"] = WriteBaseAsync,
 #if PROMISES
+    ["manual"] = () => ManualCode.WriteAsync(source, program, output, timeout.Token),
     ["promises"] = () => PromiseData.WriteAsync(new(program, output, timeout.Token)),
     ["restored"] = () => RestoreData.WriteAsync(new(program, output, timeout.Token)),
 #endif

@@ -50,6 +50,10 @@ internal sealed record Page(string Name)
         .Concat(Repository.Sources("docs", "*.md"))
         .Select(name => new Page(name));
 
+    /// <summary>The code of the pages that users of earlier releases follow. The compatibility fixtures keep it.</summary>
+    public static IEnumerable<Page> Released =>
+        Repository.Sources("tests/Bft.Compatibility.Tests/Fixtures", "*.md.txt").Select(name => new Page(name));
+
     public string Text { get; } = Repository.Text(Name);
 
     public IEnumerable<Block> Blocks => Regex.Matches(Text, Fenced, RegexOptions.Multiline).Select(match => new Block(
@@ -63,6 +67,13 @@ internal sealed record Page(string Name)
     /// <summary>The code that stands between backticks in the text.</summary>
     public IEnumerable<string> InlineCode =>
         Regex.Matches(Regex.Replace(Text, Fenced, "", RegexOptions.Multiline), "`([^`]+)`").Select(match => match.Groups[1].Value);
+
+    /// <summary>The code in sentences, and the commands in the comments of C# blocks.</summary>
+    public IEnumerable<string> Mentions =>
+    [
+        .. InlineCode.Select(code => code.Replace('\n', ' ')),
+        .. Blocks.SelectMany(block => Regex.Matches(block.Code, "(?<=// )bft .*")).Select(comment => comment.Value),
+    ];
 
     /// <summary>The page's C# programs. A block that begins with a using directive starts one, and other blocks continue it.</summary>
     /// <remarks>A block that begins with a comment may be another file of the program, with using directives of its own.</remarks>
