@@ -40,7 +40,7 @@ public static class CommitteeFiles
             + $"{PemEncoding.WriteString(ProposalLabel, proposal.Encode())}\n";
     }
 
-    /// <summary>Returns the text of a proposal's file with its expiry, which stands outside the block so that 0.2.0 can read the file.</summary>
+    /// <summary>Returns the text of a proposal's file with its expiry, which stands outside the block.</summary>
     public static string ProposalText(Votes proposal, DateTimeOffset expires) =>
         $"{ProposalText(proposal)}{ExpiryPrefix} {expires.UtcDateTime.ToString(ExpiryFormat, CultureInfo.InvariantCulture)}\n";
 

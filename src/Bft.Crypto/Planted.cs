@@ -100,7 +100,6 @@ public static class Planted
         new("retired-never-finished", "a retired incarnation gets no ack even if f + 1 have acked its batch"),
         new("retention-deletes-only-copy", "retention deletes bodies before a quorum stores them"),
         new("inventory-bars-streams", "a member bars the incarnations that an inventory calls retired"),
-        new("retired-bars-live-streams", "a change bars all incarnations up to the highest retired one"),
         new("inventory-mixes-runs", "an inventory counts although its sender has restarted between two pages"),
         new("long-inventory-refused", "an inventory with too many entries is never read to its end"),
         new("padding-unbounded", "a member keeps whatever an inventory names, without a limit"),

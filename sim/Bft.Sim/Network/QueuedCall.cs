@@ -17,7 +17,7 @@ internal sealed class QueuedCall
     {
         _cluster = cluster;
         _call = call;
-        _queue.Open(mayCarry: true);
+        _queue.Open();
     }
 
     /// <param name="frame">The frame.</param>

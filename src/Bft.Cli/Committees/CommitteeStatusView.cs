@@ -102,7 +102,7 @@ internal sealed class CommitteeStatusView(CommitteeStatus state)
         (WitnessStanding.Leaver, _) => state.Survey.MaySwitchOff(answer.Witness.Index)
             ? "may be switched off"
             : $"keep it running: {state.Survey.ReleasesOf(answer.Witness.Index)} members have its data, and {Committee.Size.Responsive} must",
-        (_, null) => answer.IsTooOld ? "too old; upgrade it" : answer.IsRefusal ? "refuses this key" : "no answer",
+        (_, null) => answer.IsRefusal ? "refuses this key" : "no answer",
         (_, { } report) when report.Epoch != Committee.Epoch => $"still in epoch {report.Epoch.Value}",
         (WitnessStanding.Follower, { } report) =>
             $"has copied {Math.Min(report.StoredBatches, state.Survey.StoredBatches):N0} of {state.Survey.StoredBatches:N0} batches",

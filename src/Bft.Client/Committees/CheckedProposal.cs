@@ -19,7 +19,7 @@ public sealed class CheckedProposal
     /// <summary>Has the operator's witness vote for the proposal. It is safe to call this again.</summary>
     /// <returns>
     /// How many approvals that witness knows of, and the terms that it has recorded. A repeat never makes an approval last
-    /// longer, and a witness of 0.2.0 records no terms.
+    /// longer.
     /// </returns>
     /// <exception cref="CommitteeException">The witness did not answer, or refused.</exception>
     public async Task<(int Approvals, ApprovalTerms? Terms)> ApproveAsync(CancellationToken cancellationToken = default)

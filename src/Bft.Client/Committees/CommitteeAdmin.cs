@@ -97,12 +97,7 @@ public sealed class CommitteeAdmin : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(proposal);
         status.RequireCancellable(proposal);
         CommitteeAnswer own = VoterIn(status);
-        if (own.RequireReport().Voter is null)
-        {
-            throw new CommitteeException(
-                CommitteeFailure.Refused, $"witness {own.Witness.Index} is too old to cancel a proposal. Upgrade it first.");
-        }
-
+        own.RequireReport();
         CommitteeAnswer answer = await AskAsync(own.Witness, new CancelRequest(proposal), cancellationToken).ConfigureAwait(false);
         for (long begun = Stopwatch.GetTimestamp(); ; await Task.Delay(Poll, cancellationToken).ConfigureAwait(false))
         {

@@ -12,9 +12,6 @@ namespace Bft.Client;
 /// <param name="Problem">Why it gave none.</param>
 public sealed record CommitteeAnswer(WitnessEntry Witness, CommitteeReport? Report, string? Problem)
 {
-    /// <summary>The witness runs a version that cannot change its committee.</summary>
-    public bool IsTooOld { get; private init; }
-
     /// <summary>The witness does not know the caller's key.</summary>
     public bool IsRefusal { get; private init; }
 
@@ -26,16 +23,6 @@ public sealed record CommitteeAnswer(WitnessEntry Witness, CommitteeReport? Repo
         Report is null ? throw new CommitteeException(CommitteeFailure.Unreachable, $"{DescribeProblem()} It is safe to try again.")
         : Report.Refusal.Length > 0 ? throw new CommitteeException(CommitteeFailure.Refused, Report.Refusal)
         : Report;
-
-    /// <exception cref="CommitteeException">One of these witnesses could not follow a change.</exception>
-    internal static void RequireNoneTooOld(IEnumerable<CommitteeAnswer> answers)
-    {
-        if (answers.Where(answer => answer.IsTooOld).Select(answer => answer.Witness.Index).Distinct().ToArray() is [_, ..] old)
-        {
-            throw new CommitteeException(
-                CommitteeFailure.Refused, $"witness {string.Join(", ", old)} is too old to follow a change of committee. Upgrade it first.");
-        }
-    }
 
     internal static CommitteeSurvey SurveyOf(Committee committee, IEnumerable<CommitteeAnswer> answers) => new(
         committee, answers.Where(answer => answer.Report is not null).ToDictionary(answer => answer.Witness.Index, answer => answer.Report!),
@@ -52,22 +39,12 @@ public sealed record CommitteeAnswer(WitnessEntry Witness, CommitteeReport? Repo
     {
         WitnessConnection connection = committees.ConnectionTo(witness);
         CommitteeMessage? reply = null;
-        bool isTooOld = false;
         (string? problem, bool isRefusal) = await Question.AskAsync(
             connection,
             async (route, limit) =>
             {
                 using AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> call = route.Client.Committee(new CallOptions(cancellationToken: limit));
-                try
-                {
-                    await session.OpenAsync(call, route, limit).ConfigureAwait(false);
-                }
-                catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented)
-                {
-                    isTooOld = true;
-                    return "The witness runs a version that cannot change its committee.";
-                }
-
+                await session.OpenAsync(call, route, limit).ConfigureAwait(false);
                 await call.RequestStream.WriteAsync(CommitteeFrame.From(request), limit).ConfigureAwait(false);
                 await call.RequestStream.CompleteAsync().ConfigureAwait(false);
                 return await call.ResponseStream.MoveNext(limit).ConfigureAwait(false) && call.ResponseStream.Current is CommitteeFrame frame
@@ -76,6 +53,6 @@ public sealed record CommitteeAnswer(WitnessEntry Witness, CommitteeReport? Repo
                     : "The witness answered without a report.";
             },
             cancellationToken).ConfigureAwait(false);
-        return new CommitteeAnswer(witness, reply as CommitteeReport, problem) { IsTooOld = isTooOld, IsRefusal = isRefusal };
+        return new CommitteeAnswer(witness, reply as CommitteeReport, problem) { IsRefusal = isRefusal };
     }
 }

@@ -40,7 +40,6 @@ public sealed class CommitteeStatus
         CommitteeSize size = Committee.Size;
         if (answering < size.Quorum)
         {
-            CommitteeAnswer.RequireNoneTooOld(Members);
             throw new CommitteeException(
                 Members.Count(member => member.IsRefusal) >= size.OneCorrect ? CommitteeFailure.Refused
                     : answering == 0 ? CommitteeFailure.Unreachable

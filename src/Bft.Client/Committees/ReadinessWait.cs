@@ -21,9 +21,6 @@ internal sealed class ReadinessWait(CommitteeAdmin admin, CommitteeStatus state,
     public async Task<string[]> RequireAsync(bool isUrgent)
     {
         IReadOnlyList<CommitteeMember> members = proposal.Change.Members;
-
-        // A faulty witness could claim to be too old, so an urgent change can still remove it.
-        CommitteeAnswer.RequireNoneTooOld(state.Members.Where(answer => !isUrgent || members.Any(member => member.Index == answer.Witness.Index)));
         if (!isUrgent && state.Survey.NeededLeavers is [var needed, ..])
         {
             throw new CommitteeException(CommitteeFailure.NotUrgent,
@@ -42,10 +39,7 @@ internal sealed class ReadinessWait(CommitteeAdmin admin, CommitteeStatus state,
                     + $"and a quorum is {new CommitteeSize(members.Count).Quorum}."));
         }
 
-        IEnumerable<string> warnings = problems.Select(problem => $"{problem} It will count as faulty until it works.");
-        return state.Members.Where(member => member.Report is { Voter: null }).Select(member => member.Witness.Index).ToArray() is [_, ..] old
-            ? [$"witness {string.Join(", ", old)} is too old to let a proposal expire or to cancel it. Upgrade it soon.", .. warnings]
-            : [.. warnings];
+        return [.. problems.Select(problem => $"{problem} It will count as faulty until it works.")];
     }
 
     /// <summary>A follower that reaches within a minute what the members store now is at most a minute behind.</summary>
@@ -67,7 +61,6 @@ internal sealed class ReadinessWait(CommitteeAdmin admin, CommitteeStatus state,
     {
         CommitteeAnswer[] answers = await Task.WhenAll(members.Select(member =>
             admin.AskAsync(state.Cluster.EntryOf(member), new ReportRequest(proposal), cancellationToken))).ConfigureAwait(false);
-        CommitteeAnswer.RequireNoneTooOld(answers);
         foreach (CommitteeAnswer answer in answers)
         {
             if (answer.Report?.StoredBatches > _answers.GetValueOrDefault(answer.Witness.Index)?.Report?.StoredBatches)

@@ -9,8 +9,7 @@ namespace Bft.Client;
 /// <summary>A verified head with its whole list, in the order of the stream ids.</summary>
 internal sealed record ListedHead(SignedHead Head, HeadEntry[] Entries)
 {
-    /// <summary>An older witness ignores the nonce, and an age of 0 spares it the counting of messages.</summary>
-    public static QueryFrame QueryFor(Topic topic, Digest nonce) => new() { Topic = topic, HeadNonce = nonce, SinceMs = 0 };
+    public static QueryFrame QueryFor(Topic topic, Digest nonce) => new() { Topic = topic, HeadNonce = nonce };
 
     public static bool Answers(SignedHead head, QueryFrame query, Committee committee, WitnessIndex witness, ISignatureScheme scheme) =>
         head.Topic == query.Topic && head.Nonce == query.HeadNonce && head.Epoch == committee.Epoch && head.Witness == witness

@@ -77,7 +77,7 @@ public abstract record CommitteeMessage
 
     public abstract byte[] Encode();
 
-    /// <summary>Returns the part that travels beside <see cref="Encode"/>, because a witness of 0.2.0 would refuse it. It may be empty.</summary>
+    /// <summary>Returns the part that travels beside <see cref="Encode"/>. It may be empty.</summary>
     public virtual byte[] EncodeExtension() => [];
 
     private protected static byte[] BytesOf(long number)
@@ -128,7 +128,7 @@ public sealed record VotesMessage(IReadOnlyList<Votes> Votes) : CommitteeMessage
     /// <summary>Each member has one approval and one confirmation, and one quorum of approvals is kept beside them.</summary>
     internal const int CountMax = (2 * CommitteeSize.Max) + 1;
 
-    /// <summary>The sender's own part in the vote. A witness of 0.2.0 sends none.</summary>
+    /// <summary>The sender's own part in the vote.</summary>
     public VoterState? Voter { get; init; }
 
     public override byte[] Encode() => [(byte)Type.Votes, .. BytesOf(Votes)];
@@ -165,7 +165,7 @@ public sealed record ReportRequest(Votes? Proposal = null) : CommitteeMessage
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ApprovalRequest(Votes Proposal) : CommitteeMessage
 {
-    /// <summary>Without terms, the approval lasts one day and is not urgent. A witness of 0.2.0 ignores them.</summary>
+    /// <summary>Without terms, the approval lasts one day and is not urgent.</summary>
     public ApprovalTerms? Terms { get; init; }
 
     public override byte[] Encode() => [(byte)Type.ApprovalRequest, .. Proposal.Encode()];
@@ -204,7 +204,7 @@ public sealed record CommitteeReport(
     /// <summary>Why the witness refused to approve or to cancel, or an empty text.</summary>
     public string Refusal { get; init; } = "";
 
-    /// <summary>The witness's own part in the vote. A witness of 0.2.0 sends none.</summary>
+    /// <summary>The witness's own part in the vote.</summary>
     public VoterState? Voter { get; init; }
 
     public override byte[] EncodeExtension() => Voter?.Encode() ?? [];

@@ -137,7 +137,7 @@ public sealed class CommitteeSurvey
             : ProposalFate.Open;
     }
 
-    /// <summary>Returns what a member says about its own vote, or null if it has not answered or runs 0.2.0.</summary>
+    /// <summary>Returns what a member says about its own vote, or null if it has not answered.</summary>
     public VoterState? VoterOf(WitnessIndex member) => Array.Find(_members, each => each.Member == member).Report?.Voter;
 
     /// <summary>E4: judges the proposed members. Their reports must answer a <see cref="ReportRequest"/> for this proposal.</summary>

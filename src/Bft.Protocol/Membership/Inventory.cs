@@ -43,8 +43,7 @@ public sealed record InventoryRequest(InventoryCursor From) : CommitteeMessage
 /// <param name="TakenOver">The newest epoch for which the witness has taken over.</param>
 /// <param name="Tips">Its stored tips.</param>
 /// <param name="Open">The batches above those tips that it has acked, kept or reserved.</param>
-/// <param name="Retired">For each publisher and topic, the highest incarnation of which it may have forgotten acks. Nothing proves
-/// that, so a reader ignores it.</param>
+/// <param name="Retired">A reader ignores these, and a witness sends none.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record InventoryPage(
     InventoryCursor From,

@@ -5,7 +5,7 @@ namespace Bft.Protocol.Membership;
 /// <summary>E4: a member that is about to confirm asks a peer whether it is ready for the change.</summary>
 /// <param name="Proposal">The proposal.</param>
 /// <param name="AskedAtMs">The member's clock. The answer repeats it, which shows that the answer is fresh.</param>
-/// <remarks>It travels as the extension of an empty <see cref="BatchQuestion"/>, to which a witness of 0.2.0 answers too.</remarks>
+/// <remarks>It travels as the extension of an empty <see cref="BatchQuestion"/>.</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ReadinessQuestion(Votes Proposal, long AskedAtMs) : CommitteeMessage
 {

@@ -4,7 +4,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Membership;
 
 /// <summary>E8: consecutive statements of one stream, which link a stored batch to a later one. Nothing in them is verified.</summary>
-/// <remarks>It answers a <see cref="BatchQuestion"/> of one batch without a digest, which a witness of 0.2.0 ignores.</remarks>
+/// <remarks>It answers a <see cref="BatchQuestion"/> of one batch without a digest.</remarks>
 internal sealed record StatementsAnswer(IReadOnlyList<BatchStatement> Statements) : CommitteeMessage
 {
     /// <summary>An answer ends below a multiple of this number of slots, so different answers end in the same places.</summary>

@@ -128,7 +128,7 @@ public sealed partial class WitnessRole
         ArgumentNullException.ThrowIfNull(page);
         ArgumentNullException.ThrowIfNull(effects);
 #if PLANTED
-        foreach (StreamHeader retired in Planted.Is("inventory-bars-streams") || Planted.Is("retired-bars-live-streams") ? page.Retired : [])
+        foreach (StreamHeader retired in Planted.Is("inventory-bars-streams") ? page.Retired : [])
         {
             _incarnations.RestoreBarred(retired);
         }

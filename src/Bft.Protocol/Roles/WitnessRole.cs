@@ -54,7 +54,7 @@ public sealed partial class WitnessRole
         _fetches = new Fetches(_roster, limits);
         _tally = new AckTally(_roster, _offenders, _fetches);
         _tips = new TipExchange(committee);
-        _succession = new Succession(_roster, _streams, _incarnations, _recall, _fetches, limits);
+        _succession = new Succession(_roster, _streams, _recall, _fetches, limits);
         Releases = new Releases(_streams, _incarnations, _recall, _succession);
         Memory = new DurableMemory(_streams, _incarnations, _recall, _offenders, _succession, Releases);
     }

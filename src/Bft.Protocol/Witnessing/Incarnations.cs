@@ -22,15 +22,6 @@ internal sealed class Incarnations(NodeLimits limits)
     /// <summary>B2: a restore has closed the incarnations below this counter.</summary>
     public ulong EraStart { get; set; }
 
-    public int ListCount => _lists.Count;
-
-    /// <summary>E5: returns the highest incarnation in which acks may be forgotten, for each of some lists that has one.</summary>
-    public IEnumerable<StreamHeader> HighestForgotten(ClusterId cluster, int firstList, int lists) =>
-#if PLANTED
-        Crypto.Planted.Is("retired-bars-live-streams") ? Marks(cluster, _lists.Skip(firstList).Take(lists), list => list.HighestRetired) :
-#endif
-        Marks(cluster, _lists.Skip(firstList).Take(lists), list => list.HighestForgotten);
-
     public bool IsBarred(StreamHeader header) => Find(header)?.HighestBarred >= header.Incarnation;
 
     /// <summary>Tells whether the incarnation can never be listed again, however many witnesses ack in it.</summary>
@@ -55,8 +46,8 @@ internal sealed class Incarnations(NodeLimits limits)
     /// <summary>S2: returns the marks that earlier releases left, for a checkpoint.</summary>
     public IEnumerable<WitnessRecord> RememberedMarks(ClusterId cluster) =>
     [
-        .. Marks(cluster, _lists, list => list.HighestBarred).Select(header => new BarredRecord(header)),
-        .. Marks(cluster, _lists, list => list.HighestForgotten).Select(header => new ForgottenMarkRecord(header)),
+        .. Marks(cluster, list => list.HighestBarred).Select(header => new BarredRecord(header)),
+        .. Marks(cluster, list => list.HighestForgotten).Select(header => new ForgottenMarkRecord(header)),
     ];
 
     /// <summary>Makes room for a stream that is not listed; gives the reason when there may be none.</summary>
@@ -160,10 +151,7 @@ internal sealed class Incarnations(NodeLimits limits)
         return new PublisherRefusal(about.Header, new Refusal(about.Reference.Slot, reason) { Live = list.Originals(OriginalsMax) }) { LiveTips = list.Tips() };
     }
 
-    private static IEnumerable<StreamHeader> Marks(
-        ClusterId cluster,
-        IEnumerable<KeyValuePair<(PublicKey Publisher, Topic Topic), IncarnationList>> lists,
-        Func<IncarnationList, Incarnation?> markOf) => lists
+    private IEnumerable<StreamHeader> Marks(ClusterId cluster, Func<IncarnationList, Incarnation?> markOf) => _lists
         .Select(pair => markOf(pair.Value) is { } mark ? new StreamHeader(cluster, pair.Key.Publisher, pair.Key.Topic, mark) : null)
         .OfType<StreamHeader>();
 

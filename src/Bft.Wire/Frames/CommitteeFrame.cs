@@ -14,7 +14,7 @@ public sealed record CommitteeFrame(ReadOnlyMemory<byte> Message) : IPublishRequ
     private const int LengthMax = 4 * 1024 * 1024;
     private const int ExtensionLengthMax = 64 * 1024;
 
-    /// <summary>The bytes of the message's extension, which a program of 0.2.0 skips. They may be empty.</summary>
+    /// <summary>The bytes of the message's extension. They may be empty.</summary>
     public ReadOnlyMemory<byte> Extension { get; init; }
 
     FrameKind IFrame.Kind => FrameKind.Committee;

@@ -12,7 +12,7 @@ internal sealed record OfferFields(IReadOnlyList<ReadOnlyMemory<byte>> Releases,
 {
     public const int ReleasesMax = 64;
 
-    /// <summary>Gives null for a message without an offer, as from a witness of 0.2.0.</summary>
+    /// <summary>Gives null for a message without an offer.</summary>
     public static bool TryRead(in ReadOnlySequence<byte> message, out OfferFields? offer)
     {
         offer = null;

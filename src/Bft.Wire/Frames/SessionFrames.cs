@@ -50,7 +50,7 @@ public sealed record HelloFrame(PublicKey Client, Signature Signature) : IPublis
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IListReply, IExchangeReply
 {
-    /// <summary>The witness's cluster id, which only serves to explain a mismatch. Older witnesses send none.</summary>
+    /// <summary>The witness's cluster id, which only serves to explain a mismatch.</summary>
     public ClusterId? Cluster { get; init; }
 
     /// <summary>The newest epoch that the witness knows.</summary>

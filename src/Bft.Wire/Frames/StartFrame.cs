@@ -31,7 +31,7 @@ public sealed record StartFrame(Topic Topic, StartPosition From, IReadOnlyList<S
     /// <summary>The stream's field.</summary>
     internal const int CursorBytesMin = 2 + Digest.Length;
 
-    /// <summary>The subjects that the reader wants, or null for all. Older witnesses ignore it and send whole bodies.</summary>
+    /// <summary>The subjects that the reader wants, or null for all.</summary>
     public SubjectFilter? Subjects { get; init; }
 
     FrameKind IFrame.Kind => FrameKind.Start;

@@ -117,7 +117,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     /// <summary>The last reload of cluster.yaml failed, so the witness still applies the previous one.</summary>
     public bool HasReloadFailed { get; init; }
 
-    /// <summary>How busy the witness is. Older witnesses report zeros.</summary>
+    /// <summary>How busy the witness is.</summary>
     public LoadCounts Load { get; init; }
 
     /// <summary>The newest epoch that the witness knows.</summary>
@@ -126,7 +126,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     /// <summary>Whether the witness takes no new messages because its disk is full. It still serves readers.</summary>
     public bool IsDiskFull { get; init; }
 
-    /// <summary>What publishers can still fill of the disk. Older witnesses report zero.</summary>
+    /// <summary>What publishers can still fill of the disk.</summary>
     internal long RoomBytes { get; init; }
 
     internal IReadOnlyList<TopicSize> LargestTopics { get; init; } = [];

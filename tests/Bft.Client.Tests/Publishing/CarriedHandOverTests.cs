@@ -13,7 +13,7 @@ public sealed class CarriedHandOverTests
 
     private readonly SendQueue _queue = new(1 << 20, new PublishMemory(1 << 20).Join());
 
-    public CarriedHandOverTests() => _queue.Open(mayCarry: true);
+    public CarriedHandOverTests() => _queue.Open();
 
     [Fact]
     public async Task P5_a_new_certificate_travels_with_the_next_batch()
@@ -55,29 +55,6 @@ public sealed class CarriedHandOverTests
         AddBatch(Stream, 100);
 
         await AssertApartAsync();
-    }
-
-    [Fact]
-    public async Task P5_an_older_witness_gets_each_certificate_in_its_own_frame()
-    {
-        _queue.Close();
-        _queue.Open(mayCarry: false);
-        _queue.AddHandOver(Certificate, Stream);
-        AddBatch(Stream, 100);
-
-        await AssertApartAsync();
-    }
-
-    [Fact]
-    public async Task P5_a_certificate_for_an_older_witness_waits_for_no_batch()
-    {
-        _queue.Close();
-        _queue.Open(mayCarry: false);
-        Task<IPublishRequest> next = TakeAsync();
-
-        _queue.AddHandOver(Certificate, Stream);
-
-        Assert.Same(Certificate, await next);
     }
 
     [Fact]

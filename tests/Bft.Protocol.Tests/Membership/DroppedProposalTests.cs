@@ -389,21 +389,6 @@ public sealed class DroppedProposalTests : IDisposable
         Assert.Equal([0], _vote.Confirmers);
     }
 
-    [Fact]
-    public void E4_a_newcomer_of_the_earlier_version_counts_when_it_answers()
-    {
-        _vote.Old.Add(4);
-        _vote.Down.Add(4);
-        _vote.ApproveAt([0, 1, 2], Joining);
-        _vote.Pass(2);
-        Assert.Empty(_vote.Confirmers);
-
-        _vote.Down.Clear();
-        _vote.Pass(3);
-
-        Assert.Equal(Joining.Change.Digest, _vote[0].Committee.Change?.Digest);
-    }
-
     private VoterState Claim(ApprovalTerms terms) => new() { ApprovedAttempt = 1, ApprovedChange = Joining.Change.Digest, Terms = terms };
 
     /// <summary>Only these members confirm, while member 2 is away. The faulty member keeps its own confirmation to itself.</summary>

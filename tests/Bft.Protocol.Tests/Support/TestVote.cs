@@ -26,9 +26,6 @@ internal sealed class TestVote : IDisposable
     /// <summary>The witnesses that neither run nor receive.</summary>
     public HashSet<int> Down { get; } = [];
 
-    /// <summary>The witnesses that neither send nor understand extensions, as in 0.2.0.</summary>
-    public HashSet<int> Old { get; } = [];
-
     public bool IsFollowerListed { get; set; } = true;
 
     /// <summary>What the faulty member claims to store when it is asked, or null if it is silent.</summary>
@@ -154,7 +151,7 @@ internal sealed class TestVote : IDisposable
 
     private void Send(int from, int to, CommitteeMessage message)
     {
-        Assert.True(CommitteeMessage.TryParse(First.Cluster, message.Encode(), Old.Overlaps([from, to]) ? [] : message.EncodeExtension(), out CommitteeMessage? parsed));
+        Assert.True(CommitteeMessage.TryParse(First.Cluster, message.Encode(), message.EncodeExtension(), out CommitteeMessage? parsed));
         if (to == 3 && parsed is ReadinessQuestion asked && LiarStores is { } stored)
         {
             Send(3, from, new ReadinessAnswer(Signed(asked.Proposal, VoteKind.Possession, 3), asked.AskedAtMs, stored));
@@ -183,12 +180,6 @@ internal sealed class TestVote : IDisposable
                 break;
             case ReadinessAnswer answer:
                 role.OnReadinessAnswer(peer, answer, answer.Possession.ProvesPossession(peer, Ed25519.Instance));
-                break;
-            case BatchQuestion:
-                Send(witness, peer.Value, new BatchAnswer([]));
-                break;
-            case BatchAnswer answer:
-                role.OnAnswer(peer, answer, effects);
                 break;
             default:
                 break;

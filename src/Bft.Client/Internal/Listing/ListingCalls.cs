@@ -48,15 +48,8 @@ internal sealed class ListingCalls(IReadOnlyList<WitnessConnection> connections,
             connection,
             async (route, limit) =>
             {
-                try
-                {
-                    listing = await ReadAsync(route, query, limit).ConfigureAwait(false);
-                    return listing is null ? "The witness's list is malformed, incomplete or too long." : null;
-                }
-                catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented)
-                {
-                    return "The witness is too old to list topics. Upgrade it.";
-                }
+                listing = await ReadAsync(route, query, limit).ConfigureAwait(false);
+                return listing is null ? "The witness's list is malformed, incomplete or too long." : null;
             },
             cancellationToken).ConfigureAwait(false);
         return new WitnessAnswer<ListingFrame>(connection.Witness, listing, problem, isRefusal);

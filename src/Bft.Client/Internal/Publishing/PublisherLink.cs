@@ -51,8 +51,7 @@ internal sealed class PublisherLink(WitnessConnection connection, SessionOpener 
         Route route = connection.Publishing;
         using AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> call = await session.OpenAsync(route.Client.PublishWithoutListening, route, ending.Token).ConfigureAwait(false);
         notify(new WitnessReached(Witness));
-        Metadata headers = await call.ResponseHeadersAsync.ConfigureAwait(false);
-        Queue.Open(mayCarry: headers.Get(WitnessClient.CarriedCertificatesHeader) is not null);
+        Queue.Open();
         Task writing = Task.CompletedTask;
         Task reading = Task.CompletedTask;
         try

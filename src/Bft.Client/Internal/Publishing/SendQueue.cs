@@ -24,16 +24,13 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     private int _others;
     private Slot? _writing; // the batch that was taken last, until the writer comes back for more
     private bool _isOpen;
-    private bool _mayCarry;
 
     /// <summary>A session began: what is added from now on is for it.</summary>
-    /// <param name="mayCarry">Whether the witness reads a certificate in a batch's frame.</param>
-    public void Open(bool mayCarry = false)
+    public void Open()
     {
         lock (_gate)
         {
             _isOpen = true;
-            _mayCarry = mayCarry;
         }
     }
 
@@ -69,7 +66,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
         _signal.Set();
     }
 
-    /// <summary>Adds a new certificate. If a batch may carry it, it waits for the next frame or for <see cref="Flush"/>.</summary>
+    /// <summary>Adds a new certificate. A batch may carry it, so it waits for the next frame or for <see cref="Flush"/>.</summary>
     /// <returns>Whether it has replaced an earlier one of its stream that still waited.</returns>
     public bool AddHandOver(CertifiedFrame frame, StreamId stream)
     {
@@ -82,11 +79,6 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
             }
 
             _held = _isOpen ? new Entry(frame, null, null) { CarriedBy = stream } : null;
-            if (!_mayCarry)
-            {
-                Flush();
-            }
-
             return replaces;
         }
     }
@@ -155,7 +147,7 @@ internal sealed class SendQueue(long coveredBytesMax, MemoryShare memory)
     {
         lock (_gate)
         {
-            CertifiedFrame? handOver = _mayCarry ? TakeHandOverBeforeBatch() : null;
+            CertifiedFrame? handOver = TakeHandOverBeforeBatch();
 #if PLANTED
             handOver = Crypto.Planted.Is("carried-certificate-dropped") ? null : handOver;
 #endif

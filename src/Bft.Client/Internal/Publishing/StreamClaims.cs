@@ -19,7 +19,6 @@ internal sealed class StreamClaims(
     Committee committee, ReleaseOffers offers, AckVerifier certificates, PublisherPatience timeouts, Func<ulong> random, Action<ClaimFrame> send)
 {
     private Request? _open;
-    private WitnessSet _unable; // witnesses of an earlier version, which answer no claim
     private long _ticks;
     private long? _slowestRound; // the most ticks that n − f answers have taken, beginning with the standings
 
@@ -31,7 +30,6 @@ internal sealed class StreamClaims(
 
     public void OnStanding(WitnessIndex witness, ReleaseOffer? offer)
     {
-        _unable = offer is null ? _unable.With(witness) : _unable.Without(witness);
         if (offer is not null)
         {
             offers.Add(witness, offer);
@@ -100,7 +98,7 @@ internal sealed class StreamClaims(
             }
         }
 
-        if (committee.Size.Count - _unable.Count >= committee.Size.Quorum && offers.Next(highest, isOverlapping) is { } next)
+        if (offers.Next(highest, isOverlapping) is { } next)
         {
             Send(ClaimStep.Claim, next, NewNonce());
         }
@@ -124,7 +122,7 @@ internal sealed class StreamClaims(
         && open.Answered.Count + PendingOf(open, connected) >= committee.Size.Quorum;
 
     private int PendingOf(Request request, WitnessSet among) =>
-        committee.Members.Count(witness => among.Contains(witness) && !request.Answered.Contains(witness) && !_unable.Contains(witness));
+        committee.Members.Count(witness => among.Contains(witness) && !request.Answered.Contains(witness));
 
     private Digest NewNonce() => new(MemoryMarshal.AsBytes<ulong>([random(), random(), random(), random()]));
 

@@ -159,15 +159,6 @@ internal sealed class Ballot(Roster roster, KnownStreams streams)
 
     public void OnReadiness(WitnessIndex peer, ReadinessAnswer answer, bool hasKey) => _check?.OnAnswer(peer, answer, hasKey);
 
-    /// <summary>A witness of 0.2.0 answers a question about readiness with an empty list of batches.</summary>
-    public void OnEmptyAnswer(WitnessIndex peer)
-    {
-        if (!_peers.ContainsKey(peer))
-        {
-            _check?.OnOldAnswer(peer);
-        }
-    }
-
     /// <summary>No change is being voted on.</summary>
     public bool IsIdle => _tally.IsEmpty && _approved is null;
 

@@ -6,14 +6,14 @@ namespace Bft.Protocol.Witnessing;
 /// <summary>E5: makes the pages of this witness's inventory from its present state.</summary>
 /// <remarks>
 /// The inventory needs no snapshot: an open batch leaves it only when the tip passes its slot, and each page begins with
-/// the tip again. Only release 0.2.0 reads the list of incarnations at the end.
+/// the tip again.
 /// </remarks>
-internal sealed class InventoryPages(KnownStreams streams, Incarnations incarnations, Predicate<BatchRef> isNamed, int entriesMax)
+internal sealed class InventoryPages(KnownStreams streams, Predicate<BatchRef> isNamed, int entriesMax)
 {
     private static readonly Comparer<BatchRef> Order = Comparer<BatchRef>.Create(
         (left, right) => (left.Stream, left.Sequence, left.Digest).CompareTo((right.Stream, right.Sequence, right.Digest)));
 
-    public InventoryPage From(InventoryCursor cursor, Run run, Epoch takenOver, ClusterId cluster)
+    public InventoryPage From(InventoryCursor cursor, Run run, Epoch takenOver)
     {
         (List<BatchRef> tips, List<BatchRef> open) = ([], []);
         InventoryCursor? next = cursor.List == 0 ? ListStreams(cursor, tips, open) : null;
@@ -26,11 +26,9 @@ internal sealed class InventoryPages(KnownStreams streams, Incarnations incarnat
         int first = Math.Clamp(cursor.List, 1, int.MaxValue - entriesMax) - 1;
         Slot[] applied = [.. streams.Directory?.Tips ?? []];
         int prerequisites = streams.Purged.Count + applied.Length;
-        int end = first + (first < prerequisites ? Math.Min(entriesMax, Prerequisites.CountMax) : entriesMax);
-        next = end < prerequisites + incarnations.ListCount ? cursor with { List = end + 1 } : null;
-        IEnumerable<StreamHeader> retired =
-            incarnations.HighestForgotten(cluster, first - prerequisites, end - Math.Max(first, prerequisites));
-        return new InventoryPage(cursor, next, run, takenOver, tips, open, [.. retired])
+        int end = first + Math.Min(entriesMax, Prerequisites.CountMax);
+        next = end < prerequisites ? cursor with { List = end + 1 } : null;
+        return new InventoryPage(cursor, next, run, takenOver, tips, open, [])
         {
             Prerequisites = first >= prerequisites ? null : new Prerequisites(
                 [.. streams.Purged.From(first).Take(end - first)],

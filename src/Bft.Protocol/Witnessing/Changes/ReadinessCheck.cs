@@ -14,8 +14,7 @@ internal sealed class ReadinessCheck(Roster roster, KnownStreams streams, Votes 
     private const int FirstAskTicks = 10;
     private const int LaterAskTicks = 50;
 
-    // A witness of 0.2.0 does not say how much it stores.
-    private readonly SortedDictionary<WitnessIndex, (long AskedAt, bool HasKey, long? Stored)> _answers = []; // bound: one for each peer
+    private readonly SortedDictionary<WitnessIndex, (long AskedAt, bool HasKey, long Stored)> _answers = []; // bound: one for each peer
     private long _begunAt = long.MaxValue;
     private long _askedAt;
     private long _ticks;
@@ -54,21 +53,12 @@ internal sealed class ReadinessCheck(Roster roster, KnownStreams streams, Votes 
         }
     }
 
-    /// <summary>A witness of 0.2.0 shows only that it is alive. The operators have checked the rest before they approved.</summary>
-    public void OnOldAnswer(WitnessIndex peer)
-    {
-        if (_begunAt <= _askedAt && _answers.GetValueOrDefault(peer).Stored is null)
-        {
-            _answers[peer] = (_askedAt, true, null);
-        }
-    }
-
     /// <summary>A faulty member can neither raise the number above this member's own, nor lower it below that of every correct one.</summary>
     private long Wanted()
     {
         CommitteeSize size = roster.Committee.Size;
         long[] claims = [_ownStored, .. _answers.Where(each => roster.Committee.Set.Contains(each.Key) && IsFresh(each.Value.AskedAt))
-            .Select(each => each.Value.Stored).OfType<long>()];
+            .Select(each => each.Value.Stored)];
         return claims.Length < size.Responsive ? _ownStored : Math.Min(_ownStored, size.LowestCredible(claims));
     }
 
@@ -77,7 +67,7 @@ internal sealed class ReadinessCheck(Roster roster, KnownStreams streams, Votes 
     private (bool HasKey, long Stored)? AnswerOf(CommitteeMember member) =>
         member.Index == roster.Self ? (roster.SignerOf(member.Key) is not null, _ownStored)
         : (roster.Committee.Set.Contains(member.Index) || roster.IsFollower(member))
-            && _answers.TryGetValue(member.Index, out (long AskedAt, bool HasKey, long? Stored) answer) && IsFresh(answer.AskedAt)
-            ? (answer.HasKey, answer.Stored ?? long.MaxValue)
+            && _answers.TryGetValue(member.Index, out (long AskedAt, bool HasKey, long Stored) answer) && IsFresh(answer.AskedAt)
+            ? (answer.HasKey, answer.Stored)
             : null;
 }

@@ -15,12 +15,12 @@ internal sealed class Succession
     private Ballot _ballot;
     private Confirmations? _confirmations; // null until an old certificate is shown
 
-    public Succession(Roster roster, KnownStreams streams, Incarnations incarnations, Recall recall, Fetches fetches, NodeLimits limits)
+    public Succession(Roster roster, KnownStreams streams, Recall recall, Fetches fetches, NodeLimits limits)
     {
         (_roster, _streams, _recall) = (roster, streams, recall);
         _ballot = new Ballot(roster, streams);
         TakeOver = new TakeOver(roster, streams, recall, fetches, limits);
-        _pages = new InventoryPages(streams, incarnations, TakeOver.Names, limits.InventoryEntriesMax);
+        _pages = new InventoryPages(streams, TakeOver.Names, limits.InventoryEntriesMax);
     }
 
     public Ballot Ballot => _ballot;
@@ -101,7 +101,7 @@ internal sealed class Succession
 
     /// <summary>E5: returns a page, which may leave once everything that is recorded so far is durable.</summary>
     public InventoryPage? PageFor(InventoryRequest request) => request.From.Epoch == Committee.Epoch && Committee.Epoch != Epoch.Zero
-        ? _pages.From(request.From, _recall.Run, TakeOver.Level, Committee.Cluster)
+        ? _pages.From(request.From, _recall.Run, TakeOver.Level)
         : null;
 
     /// <summary>E8: tells whether a certificate counts. If it cannot be believed yet, the peers are asked.</summary>
@@ -139,11 +139,6 @@ internal sealed class Succession
 
     public void OnAnswer(WitnessIndex peer, BatchAnswer answer, WitnessEffects effects)
     {
-        if (answer.Batches.Count == 0)
-        {
-            _ballot.OnEmptyAnswer(peer);
-        }
-
         _confirmations?.OnAnswer(peer, answer);
         SendQuestions(effects);
     }
