@@ -25,7 +25,7 @@ public sealed partial class BftClient
         string prefix = "", string? after = null, int limit = 100, CancellationToken cancellationToken = default) =>
         await History.GetTopicsAsync(PageQuery(prefix, after, limit), cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Returns a full page of the topics that got a message within a time. It may have older ones too.</summary>
+    /// <summary>Returns a full page of the topics that got a message within a time.</summary>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public Task<TopicPage> GetRecentTopicsAsync(string prefix, string? after, TimeSpan within, CancellationToken cancellationToken)

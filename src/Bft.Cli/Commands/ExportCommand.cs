@@ -25,7 +25,7 @@ internal static class ExportCommand
 
     private static readonly Option<bool> NoHeads = new("--no-heads")
     {
-        Description = "Leave out the witnesses' signed heads, which prove that the file is complete. Verifiers before 0.4.0 need that. "
+        Description = "Leave out the witnesses' signed heads, which prove that the file is complete. "
             + "It implies --no-order, unless you give --ordered.",
     };
 

@@ -79,7 +79,7 @@ internal static class InitCommand
     private static readonly Option<bool> NoDirectory = new("--no-directory")
     {
         Description =
-            "Write no organisations. Clients and topics are then managed in cluster.yaml alone, and version 0.2.0 can read it.",
+            "Write no organisations. Clients and topics are then managed in cluster.yaml alone.",
     };
 
     public static Command Create() => new Subcommand(

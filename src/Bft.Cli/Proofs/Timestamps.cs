@@ -12,7 +12,7 @@ internal sealed class Timestamps(Session session, BftClient client)
 
     public static Option<bool> Option { get; } = new("--timestamp")
     {
-        Description = "Make each receipt prove by when its messages existed. Verifiers before 0.4.0 cannot read it.",
+        Description = "Make each receipt prove by when its messages existed.",
     };
 
     public static void Check(Session session, Option<string?> receipt) =>

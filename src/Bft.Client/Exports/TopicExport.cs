@@ -16,7 +16,7 @@ public sealed class TopicExport(BftClient client)
     private bool _isUsed;
 
     /// <summary>Whether an export of a whole topic ends with the witnesses' signed heads, which prove that it is complete.</summary>
-    /// <value>The default is true. Verifiers before 0.4.0 reject such a file.</value>
+    /// <value>The default is true.</value>
     public bool IncludesHeads { get; init; } = true;
 
     /// <summary>The time as of which the heads prove the finished export complete, or null if it has none.</summary>
@@ -47,7 +47,7 @@ public sealed class TopicExport(BftClient client)
     /// <param name="topic">The topic.</param>
     /// <param name="output">The caller keeps it, and closes it.</param>
     /// <param name="start">Where to start, such as <see cref="SubscriptionOptions.Since"/>. The default is the earliest message.
-    /// With <see cref="SubscriptionOptions.Ordered"/>, the export proves the topic's order, and verifiers before 0.4.0 reject it.</param>
+    /// With <see cref="SubscriptionOptions.Ordered"/>, the export proves the topic's order.</param>
     /// <param name="cancellationToken">Ends the export.</param>
     /// <exception cref="SubscriptionException">The topic cannot be read to its end, or retention has made a gap meanwhile.</exception>
     public async Task WriteAsync(string topic, Stream output, SubscriptionOptions? start = null, CancellationToken cancellationToken = default)

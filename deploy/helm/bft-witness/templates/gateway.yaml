@@ -4,7 +4,7 @@
 {{- $host := empty $gateway.tlsSecret | ternary "127.0.0.1" (include "bft.listenHost" .) }}
 {{- $annotations := deepCopy .Values.podAnnotations }}
 {{- with .Values.cluster.file }}
-  {{- /* A gateway of 0.2.0 reads cluster.yaml only when it starts. */}}
+  {{- /* A gateway applies some settings of cluster.yaml, such as perKeyMax, only when it starts. */}}
   {{- $_ := set $annotations "checksum/cluster" (sha256sum .) }}
 {{- end }}
 # A StatefulSet never runs two gateways with one key and journal, as a Deployment could. It stops the old pod
