@@ -38,7 +38,7 @@ public sealed class ClientReceipts
         Topic topic, MessagePosition position, CancellationToken cancellationToken = default) =>
         (await FindBatchAsync(topic, position, cancellationToken).ConfigureAwait(false))?.ToReceiptWithNeighbours(position.Index);
 
-    /// <summary>Returns a receipt that also proves that its messages exist by now. Verifiers before 0.4.0 cannot read it.</summary>
+    /// <summary>Returns a receipt that also proves that its messages exist by now.</summary>
     /// <remarks>The client must be their publisher, or a reader of their topic.</remarks>
     /// <exception cref="ArgumentException">The receipt belongs to another cluster.</exception>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses confirm that they store the batch.</exception>

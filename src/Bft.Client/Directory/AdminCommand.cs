@@ -71,11 +71,6 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
 #endif
         (DirectoryRecord[] revoking, DirectoryRecord[] setting, DirectoryRecord[] removing) = _edit.ToSteps(nowMs);
         _pending = null;
-        if (_edit.Promises.Count > 0)
-        {
-            await new PromiseConsents(host, _edit).RequireSupportAsync().ConfigureAwait(false);
-        }
-
         await RequireRemovableAsync().ConfigureAwait(false);
         await PurgeAsync(isFirst: true).ConfigureAwait(false);
         await PublishAsync(revoking).ConfigureAwait(false);

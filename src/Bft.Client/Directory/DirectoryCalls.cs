@@ -7,8 +7,8 @@ namespace Bft.Client;
 
 internal sealed record DirectoryReport(Digest Digest, DirectoryAnswer Answer)
 {
-    /// <summary>D10: the lease's term, or null if the command must wait. A witness without leases always says 0.</summary>
-    public ulong? Term { get; init; } = 0;
+    /// <summary>D10: the lease's term, or null if the command must wait.</summary>
+    public ulong? Term { get; init; }
 }
 
 /// <summary>D9: asks the witnesses about their directories.</summary>
@@ -87,15 +87,7 @@ internal static class DirectoryCalls
             connection,
             async (route, limit) =>
             {
-                try
-                {
-                    report = await ReadAsync(route, session, question, limit).ConfigureAwait(false);
-                }
-                catch (RpcException error) when (error.StatusCode == StatusCode.Unimplemented)
-                {
-                    report = new DirectoryReport(default, new DirectoryAnswer(false, [], Ownership.None) { Format = 0 });
-                }
-
+                report = await ReadAsync(route, session, question, limit).ConfigureAwait(false);
                 return report is null ? "The witness's answer about the directory is malformed." : null;
             },
             cancellationToken).ConfigureAwait(false);
@@ -118,7 +110,7 @@ internal static class DirectoryCalls
         return await call.ResponseStream.MoveNext(limit).ConfigureAwait(false)
             && call.ResponseStream.Current is DirectoryFrame frame
             && DirectoryAnswer.Parse(frame.Message.Span) is { } answer
-            ? new DirectoryReport(frame.Digest, answer with { Format = frame.Format }) { Term = frame.MustWait ? null : frame.Term }
+            ? new DirectoryReport(frame.Digest, answer) { Term = frame.MustWait ? null : frame.Term }
             : null;
     }
 }

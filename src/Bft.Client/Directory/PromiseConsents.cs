@@ -10,24 +10,6 @@ internal sealed class PromiseConsents(IAdminHost host, DirectoryEdit edit)
     /// <summary>No correct witness needs a counter that is further ahead.</summary>
     private const long AheadMaxMs = 26 * 3_600_000;
 
-    /// <summary>The first directory format that has promises.</summary>
-    private const int FirstFormat = 2;
-
-    /// <summary>An older witness would ignore the promise, and delete.</summary>
-    public async Task RequireSupportAsync()
-    {
-        IReadOnlyDictionary<WitnessIndex, DirectoryAnswer> answers = await host.AskAsync(new([], []), []).ConfigureAwait(false);
-        if (answers.Where(answer => answer.Value.Format < FirstFormat).Select(answer => answer.Key).Order().ToArray() is [_, ..] old)
-        {
-            throw new DirectoryException($"Append-only topics need version 0.4.0 at all witnesses. Upgrade witness {string.Join(", ", old)}.");
-        }
-
-        foreach (WitnessIndex silent in host.Settings.Committee.Members.Except(answers.Keys))
-        {
-            edit.Note($"Witness {silent} has not told its version. It keeps the promise only if it has 0.4.0 or later.");
-        }
-    }
-
     /// <summary>Returns the change with the lowest counter, from the wanted one up, to which a quorum consents.</summary>
     public async Task<DirectoryChange> CollectAsync(TopicPromise wanted)
     {

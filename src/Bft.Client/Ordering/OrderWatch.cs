@@ -19,7 +19,7 @@ public sealed class OrderedBatch
     /// <summary>Returns the place in the order of the message at this position of the batch.</summary>
     public OrderPosition PositionOf(int position) => new(_placement.Position, position);
 
-    /// <summary>Makes a receipt that also proves the position. Verifiers before 0.4.0 cannot read it.</summary>
+    /// <summary>Makes a receipt that also proves the position.</summary>
     /// <inheritdoc cref="CertifiedBatch.ToReceipt" path="/exception"/>
     public Receipt ToReceipt(params IReadOnlyCollection<int> positions) => _batch.ToReceipt(positions) with { Order = _placement.ToProof() };
 

@@ -46,9 +46,6 @@ internal sealed record DirectoryAnswer(bool HasApplied, IReadOnlyList<ulong> Cou
     /// <summary>X1: the witness's signature for the question's purges, if it agrees to all of them.</summary>
     public Signature? Consent { get; init; }
 
-    /// <summary>The directory format that the witness understands, from the answer's frame.</summary>
-    public int Format { get; init; } = DirectoryCodec.Format;
-
     public static DirectoryAnswer? Parse(ReadOnlySpan<byte> bytes)
     {
         StatementReader reader = new(bytes);

@@ -144,9 +144,6 @@ internal sealed class HeartbeatInput(WitnessIndex peer, Digest? tips, Digest? of
     /// <summary>The tips that the peer has shown since the last of them were passed on.</summary>
     public PeerTipsInput? Tips { get; init; }
 
-    /// <summary>A3: the sender, if its version answers no question about the directory.</summary>
-    public WitnessIndex? OlderPeer { get; init; }
-
     public override void Apply(WitnessRole role, WitnessEffects effects)
     {
         Tips?.Apply(role, effects);

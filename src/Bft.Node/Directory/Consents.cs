@@ -22,14 +22,10 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
     private readonly SortedDictionary<string, ulong> _reach = new(StringComparer.Ordinal); // bound: the patterns ever listed
     private Epoch? _epoch; // in which all consents are known
 
-    // Release 0.3.0 cannot open a journal with this note, so an upgraded witness waits a day before it writes one for no other reason.
-    private bool _isRecorded;
-
-    public IEnumerable<AdminPart> Save() => _isRecorded ? [Note()] : [];
+    public IEnumerable<AdminPart> Save() => _epoch is null ? [] : [Note()];
 
     public void Restore(AdminPart note)
     {
-        _isRecorded = true;
         _epoch = new Epoch((uint)note.Bytes);
         foreach (DirectoryRecord purge in note.Records)
         {
@@ -58,7 +54,7 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
             hasRisen = true;
         }
 
-        if (_isRecorded ? hasRisen : counterNow > _reach[AllTopics])
+        if (hasRisen)
         {
             Record();
         }
@@ -141,11 +137,7 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
         return true;
     }
 
-    private void Record()
-    {
-        _isRecorded = true;
-        record(Note());
-    }
+    private void Record() => record(Note());
 
     private AdminPart Note() => AdminPart.OfNote(AdminPart.ConsentNote) with
     {

@@ -72,10 +72,6 @@ internal sealed class DirectorySync(DirectoryKeeper keeper, WitnessRole role, IW
             case DirectorySyncInput answer when !IsOpen && answer.Frame.Answer == _question:
                 _answers.TryAdd(answer.Peer, SlotsIn(answer.Frame.Directory.Span));
                 break;
-            case HeartbeatInput { OlderPeer: { } peer } when !IsOpen:
-                // No promise is made while such a witness answers.
-                _answers.TryAdd(peer, []);
-                break;
             default:
                 break;
         }

@@ -202,9 +202,6 @@ internal sealed class ExchangeValidator(Committee committee, WitnessIndex self, 
         {
             Tips = tips,
             Bytes = tips?.Bytes ?? 0,
-
-            // A3: a heartbeat without digests only keeps the call open, and looks the same in all versions.
-            OlderPeer = frame is { TipsDigest: not null, Question: null } ? peer : null,
         };
     }
 

@@ -138,18 +138,6 @@ public sealed class ExchangeValidatorTests : IDisposable
     }
 
     [Fact]
-    public void A3_only_a_heartbeat_with_digests_shows_that_a_peer_is_of_an_older_version()
-    {
-        HeartbeatFrame older = new(Sha256.Hash([1]), Sha256.Hash([2]));
-
-        Assert.True(IsOlder(older));
-        Assert.False(IsOlder(older with { Question = 0 }));
-        Assert.False(IsOlder(new HeartbeatFrame()));
-
-        bool IsOlder(HeartbeatFrame frame) => Assert.IsType<HeartbeatInput>(_validator.Take(frame).Input).OlderPeer is not null;
-    }
-
-    [Fact]
     public void W10_evidence_that_proves_nothing_ends_the_call()
     {
         SignedStatement one = SignedStatement.From(_stream[4].Statement);

@@ -32,9 +32,7 @@ internal sealed class ListingCalls(IReadOnlyList<WitnessConnection> connections,
         async Task<WitnessAnswer<T>> AskOneAsync(WitnessConnection connection, CancellationToken enough)
         {
             WitnessAnswer<ListingFrame> answer = await AskAsync(connection, query, enough).ConfigureAwait(false);
-            string problem = answer.Problem ?? (answer.Value!.Head.IsEmpty
-                ? "It sent no head. Witnesses sign heads from version 0.4.0 on."
-                : "Its head is invalid or out of date.");
+            string problem = answer.Problem ?? "Its head is missing, invalid or out of date.";
             T? head = answer.Value is null ? null : verify(answer.Witness, answer.Value);
             return new WitnessAnswer<T>(answer.Witness, head, problem, answer.IsRefusal);
         }
