@@ -169,10 +169,12 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
     }
 
     /// <summary>Returns the decrypted message without its envelope, or sets the error.</summary>
-    public Message Open(in Delivery delivery, out MessageError? error)
+    public Message Open(in Delivery delivery, out MessageError? error) =>
+        Open(delivery.Message, SealedMessage.ContextOf(delivery.Batch.Header.Cluster, delivery.Publisher, delivery.Topic), out error);
+
+    public Message Open(in Message outer, byte[] context, out MessageError? error)
     {
-        ReadOnlySpan<byte> header = ContentKey.HeaderIn(delivery.Message.Payload.Span);
-        byte[] context = SealedMessage.ContextOf(delivery.Batch.Header.Cluster, delivery.Publisher, delivery.Topic);
+        ReadOnlySpan<byte> header = ContentKey.HeaderIn(outer.Payload.Span);
         string name = Convert.ToBase64String(SHA256.HashData([.. context, 0, .. header]));
         bool isRecipient = true;
         if (!_opened.TryGetValue(name, out ContentKey? key) && !header.IsEmpty
@@ -181,11 +183,11 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
             key = Keep(_opened, name, opened);
         }
 
-        Message? plain = key is null ? null : SealedMessage.TryOpen(delivery.Message, key, context);
+        Message? plain = key is null ? null : SealedMessage.TryOpen(outer, key, context);
         error = plain is not null ? null
             : isRecipient ? new MessageError(MessageErrorKind.Undecryptable, "The encrypted message does not open.")
             : new MessageError(MessageErrorKind.NotARecipient, "The message is encrypted for keys that this client does not have.");
-        return plain ?? new Message { Subject = delivery.Message.Subject };
+        return plain ?? new Message { Subject = outer.Subject };
     }
 
     public ValueTask DisposeAsync() => _directory?.DisposeAsync() ?? ValueTask.CompletedTask;
