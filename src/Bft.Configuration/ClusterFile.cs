@@ -101,7 +101,8 @@ public sealed partial class ClusterFile
     /// <summary>
     /// Returns the policy for a topic: an exact match, otherwise the longest matching prefix, otherwise null.
     /// </summary>
-    public TopicPolicy? PolicyFor(Topic topic) => CachedFor(topic);
+    public TopicPolicy? PolicyFor(Topic topic) =>
+        GatewayState.IsIn(topic) ? GatewayState.PolicyOf(this, topic, CachedFor(topic)) : CachedFor(topic);
 
     private TopicPolicy? ListedFor(Topic topic) =>
         Topics.Where(policy => policy.FitOf(topic) >= 0).MaxBy(policy => policy.FitOf(topic));

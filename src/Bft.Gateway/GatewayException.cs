@@ -6,8 +6,13 @@ namespace Bft.Gateway;
 internal sealed class GatewayException(string message, Exception? cause = null) : BftException(message, cause);
 
 /// <summary>The run has ended, because it is superseded or cut off. A standby then waits again.</summary>
-internal sealed class RunEndedException(string reason) : Exception(reason);
+internal sealed class RunEndedException(string reason) : Exception(reason)
+{
+    /// <summary>Whether a restore has ended it instead. Every process then begins a new run.</summary>
+    public bool IsRestore { get; init; }
+}
 
-/// <summary>The gateway has stopped, because a newer process with the same key has taken over its queues.</summary>
+/// <summary>The gateway has stopped, because a newer process with the same key has taken over.</summary>
 internal sealed class GatewayReplacedException() : BftException(
-    "a newer gateway with the same key has taken over, so this one has stopped. Do not start it again while that one runs.");
+    "a newer gateway with the same key has taken over, so this one has stopped. Do not start it again while that one runs. "
+    + "Gateways that serve side by side need a key each.");

@@ -1,26 +1,27 @@
+using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Text;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Gateway.Amqp;
+using Bft.Gateway.Migrations;
 using Bft.Messaging;
-using Bft.Protocol.Model;
 using Bft.ServiceDefaults;
 using Bft.Storage;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
 
-/// <summary>Runs a gateway's process. That has one run, or with a standby one for each time that it takes over.</summary>
+/// <summary>Runs a gateway's process. It begins a new run after a restore, and as a standby whenever it takes over.</summary>
 internal static class GatewayHost
 {
     private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan MoveRetryMax = TimeSpan.FromSeconds(10);
 
     /// <summary>Runs until the token is cancelled.</summary>
     /// <exception cref="GatewayReplacedException">A newer process has taken over.</exception>
-    /// <exception cref="GatewayException">A port or the data directory is in use, or the state cannot be saved.</exception>
+    /// <exception cref="GatewayException">A port or the data directory is in use, or the state cannot be used.</exception>
     public static async Task RunAsync(BftClient client, GatewayOptions options, CancellationToken cancellationToken)
     {
         NodeLog LogTo(TextWriter output) => new(output, null, options.LogFormat, options.LogLevel) { Process = "gateway" };
@@ -38,23 +39,19 @@ internal static class GatewayHost
         FileDisk.At(folder);
         using DirectoryLock directory = DirectoryLock.TryTake(folder)
             ?? throw new GatewayException($"another gateway is using {folder}. Each gateway needs its own key, and a standby its own --data.");
-        StateMove move = new(folder, options.ReplacesState, monitoring.Log);
-        bool isAllInTopic = options.IsStandby || move.IsMarked;
-        if (options.Amqp is not null || isAllInTopic)
+        if (!options.IsOnlyPublic)
         {
             RequireFreeAddresses(options);
-            RequireOwnTopic(client, options.Amqp is null ? "A gateway with a standby" : "AMQP", monitoring.Log);
+            if (StateTopicRules.WhyUnusable(client, options.Limits) is { } problem)
+            {
+                throw new PolicyException(problem);
+            }
         }
 
-        if (isAllInTopic)
-        {
-            Topic own = StateTopic.TopicOf(client, BuiltInTopics.Gateway);
-            move.Begin(own, StateTopic.BytesMaxOf(client.Cluster.PolicyFor(own)));
-        }
-
+        long place = BinaryPrimitives.ReadInt64LittleEndian(SHA256.HashData(Encoding.UTF8.GetBytes(directory.Identity))) & long.MaxValue;
         await using MessageBus bus = client.CreateBus(
             new BusOptions { OnNotice = monitoring.OnNotice, Publishing = ReceiptRule.ForUsers(PublisherOptions.Default) });
-        await RunAllAsync(new GatewayProcess(bus, options, monitoring, folder), isAllInTopic ? move : null, cancellationToken);
+        await RunAllAsync(new GatewayProcess(bus, options, monitoring, place), folder, cancellationToken);
         monitoring.ReportOmitted();
         monitoring.Log.Stopped();
     }
@@ -62,51 +59,34 @@ internal static class GatewayHost
     public static GatewayException CannotListen(Exception error, string option) =>
         new($"{error.Message.TrimEnd('.')}. Choose another address with {option}.", error);
 
-    private static async Task RunAllAsync(GatewayProcess process, StateMove? move, CancellationToken cancellationToken)
+    private static async Task RunAllAsync(GatewayProcess process, string folder, CancellationToken cancellationToken)
     {
         GatewayOptions options = process.Options;
         Monitoring monitoring = process.Monitoring;
-        GatewayRun run = new(process, move);
+        GatewayRun run = new(process);
         monitoring.Meter.CreateObservableGauge(
             "bft_gateway_active", () => run.IsActive ? 1 : 0, description: "1 while this process serves, and 0 while it is a standby.");
         using TelemetryExport? telemetry = TelemetryExport.Start(
             "bft-gateway", null, monitoring.Meter, options.Metrics is not null, options.Collector, monitoring.Log.TelemetryFailed);
         await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, () => run.Probe());
-        while (true)
+        await StateFileMove.RunAsync(process, folder, cancellationToken);
+        while (!cancellationToken.IsCancellationRequested)
         {
             try
             {
                 await run.RunAsync(cancellationToken);
                 return;
             }
-            catch (RunEndedException) when (!options.IsStandby)
+            catch (RunEndedException ended) when (options.IsStandby || ended.IsRestore)
             {
-                throw new GatewayReplacedException();
+                monitoring.Log.SteppedDown(ended.Message);
+                monitoring.OnRunEnded();
+                run = new GatewayRun(process);
             }
             catch (RunEndedException)
             {
-                monitoring.OnRunEnded();
-                run = new GatewayRun(process, move);
-                if (move!.IsDue)
-                {
-                    // Two processes that both have a state to move must not displace each other for ever.
-                    await options.Time.PauseAsync(MoveRetryMax * Random.Shared.NextDouble(), cancellationToken);
-                }
+                throw new GatewayReplacedException();
             }
-        }
-    }
-
-    private static void RequireOwnTopic(BftClient client, string feature, ILogger log)
-    {
-        if (StateTopicRules.WhyUnusable(client, feature) is { } problem)
-        {
-            throw new PolicyException(problem);
-        }
-
-        Topic topic = StateTopic.TopicOf(client, BuiltInTopics.Gateway);
-        if (StateTopicRules.WhyAtRisk(client.Cluster.PolicyFor(topic)!) is { } risk)
-        {
-            log.StateTopicAtRisk(topic.Name, risk);
         }
     }
 
@@ -124,7 +104,7 @@ internal static class GatewayHost
         return await learning;
     }
 
-    /// <summary>A standby listens only after it has stopped the older process, so it must know that it can.</summary>
+    /// <summary>A gateway listens only after it has stopped the older process, so it must know that it can.</summary>
     /// <remarks>The sockets do not stay open, because clients and probes take an open port for a gateway that serves.</remarks>
     private static void RequireFreeAddresses(GatewayOptions options)
     {

@@ -25,10 +25,10 @@ internal sealed record GatewayOptions
     /// <summary>Their topics must be among <see cref="NamedTopics"/>.</summary>
     public IReadOnlyList<VirtualHostOptions> VirtualHosts { get; init; } = [];
 
-    /// <summary>Whether the process waits while another with its key is active, and keeps all state in its own topic.</summary>
+    /// <summary>Whether the process waits while another with its key is active.</summary>
     public bool IsStandby { get; init; }
 
-    /// <summary>Whether a state file that is not moved yet replaces the sessions that another standby has saved.</summary>
+    /// <summary>Whether a state file that is not moved yet replaces the sessions that the gateway's topic holds.</summary>
     public bool ReplacesState { get; init; }
 
     /// <summary>The topics whose names are the first levels of MQTT names. One that ends in * is a pattern.</summary>
@@ -118,7 +118,6 @@ internal sealed record GatewayOptions
         : PublicTopics.Count > 0 && Http is null ? "--public needs --http."
         : PublicTopics.Any(NameMap.IsPattern) ? "--public takes the name of one topic, and no pattern."
         : IsOnlyPublic && IsStandby ? "a gateway with only --public topics has no state. Run several without --standby."
-        : ReplacesState && !IsStandby ? "--replace-state needs --standby."
         : IsOnlyPublic ? null
         : !AllTopics.Any() ? "the gateway needs a topic. Add --topic NAME or --root NAME."
         : AllTopics.Count() > Limits.Topics ? $"that is more than {Limits.Topics} topics. Raise --limit topics."

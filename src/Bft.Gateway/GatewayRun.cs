@@ -7,9 +7,10 @@ namespace Bft.Gateway;
 
 /// <summary>One run of a gateway: it takes the state over, starts the protocols, and stops them in order.</summary>
 /// <param name="process">What outlasts the run.</param>
-/// <param name="move">Null if MQTT and HTTP clients have their state in a file, and not in the gateway's own topic.</param>
-internal sealed class GatewayRun(GatewayProcess process, StateMove? move)
+internal sealed class GatewayRun(GatewayProcess process)
 {
+    private const string EraKind = "era";
+
     private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan TidyInterval = TimeSpan.FromSeconds(10);
 
@@ -21,92 +22,83 @@ internal sealed class GatewayRun(GatewayProcess process, StateMove? move)
     public Probe Probe() => _hub?.Readiness.Probe() ?? new(true, false, process.Options.IsStandby ? "standby" : "restoring its state");
 
     /// <summary>Runs until the token is cancelled.</summary>
-    /// <exception cref="RunEndedException">The run is superseded or cut off.</exception>
+    /// <exception cref="RunEndedException">The run is superseded or cut off, or the cluster was restored.</exception>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        bool claimsAtOnce = !process.Options.IsStandby || move!.IsDue;
-        StateTopic? topic = move is not null || process.Options.Amqp is not null ? new(process, _stateLock, claimsAtOnce) : null;
-        using CancellationTokenSource over = new();
-        Task running = topic?.RunAsync(over.Token) ?? Task.CompletedTask;
+        if (process.Options.IsOnlyPublic)
+        {
+            TopicStore none = new(_stateLock, process.Monitoring.Log);
+            none.Restore([]);
+            none.Close("The gateway has only public topics.");
+            await RunWithAsync(none, null, cancellationToken);
+            return;
+        }
+
+        StateTopic topic = new(process, _stateLock, process.Options.IsStandby);
         try
         {
-            if (move is null)
+            await using (topic)
             {
-                using FileStore file = new(process.Folder, _stateLock, process.Monitoring.Log);
-                await RunWithAsync(file, topic, running, cancellationToken);
-            }
-            else if (await TakeOverAsync(topic!, running, cancellationToken))
-            {
-                using (_stateLock.Enter())
+                if (await topic.TakeOverAsync(cancellationToken))
                 {
-                    move.Import(topic!.Store, topic.Topic);
+                    NoteRestore(topic);
+                    process.LastRun = null;
+                    await RunWithAsync(topic.Store, topic, cancellationToken);
                 }
-
-                await RunWithAsync(topic.Store, topic, running, cancellationToken);
             }
         }
-        finally
+        catch (RunEndedException) when (_hub is not null && !topic.Role.IsSuperseded)
         {
-            _hub = null;
-            process.Access.Changed = () => { };
-            await over.CancelAsync();
-            await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            process.LastRun = _stateLock.Locked(() => new LastRun(topic.Role.Id, topic.Store));
+            throw;
         }
     }
 
-    /// <summary>Returns true when the state is loaded, and false if the token is cancelled before that.</summary>
-    private async Task<bool> TakeOverAsync(StateTopic topic, Task running, CancellationToken cancellationToken)
+    /// <summary>A process that has not run through a restore cannot know which sessions have lost something, so it says that.</summary>
+    private void NoteRestore(StateTopic topic)
     {
-        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task watching = WatchAsync(topic, running, over.Token);
-        await Task.WhenAny(topic.Loaded, watching);
-        await over.CancelAsync();
-        await watching;
-        return !cancellationToken.IsCancellationRequested;
-    }
-
-    /// <summary>Throws when the run is displaced or the loop of its topic fails. It returns when the token is cancelled.</summary>
-    private async Task WatchAsync(StateTopic topic, Task running, CancellationToken cancellationToken)
-    {
-        await ((Task)Task.WhenAny(topic.Displaced, running).WaitAsync(cancellationToken))
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (running.IsFaulted)
+        using (_stateLock.Enter())
         {
-            await running;
-        }
-
-        if (topic.Displaced.IsCompleted && !cancellationToken.IsCancellationRequested)
-        {
-            string reason = await topic.Displaced;
-            if (process.Options.IsStandby)
+            ulong era = process.Bus.Client.Cluster.Committee.CounterAt(0);
+            ulong saved = 0;
+            topic.Store.Load<ulong>(EraKind, (_, value) => saved = value);
+            if (saved < era)
             {
-                process.Monitoring.Log.SteppedDown(reason);
+                topic.Store.Put(EraKind, "", era);
+                if (process.LastRun is null && topic.Store.JsonBytes > 0)
+                {
+                    process.Monitoring.Log.StateFromBackup(topic.Topic.Name);
+                }
             }
-
-            throw new RunEndedException(reason);
         }
     }
 
-    private async Task RunWithAsync(StateStore state, StateTopic? topic, Task topicLoop, CancellationToken cancellationToken)
+    private async Task RunWithAsync(TopicStore state, StateTopic? topic, CancellationToken cancellationToken)
     {
         process.Access.CatchUp();
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        using CancellationTokenSource stopped = new(), saved = new();
+        using CancellationTokenSource stopped = new();
         using Hub hub = new(process, _stateLock, state, topic) { Stopping = stopping.Token, Stopped = stopped.Token };
-        (Broker broker, HttpApi api) = Load(hub);
+        (Broker broker, HttpApi api, AmqpBroker? amqp) = Load(hub);
         using Proofs proofs = api.Proofs;
-        AmqpBroker? amqp = process.Options.Amqp is null ? null : new AmqpBroker(hub, topic!);
         _hub = hub;
-        Task saving = state is FileStore file ? hub.Run(() => file.RunAsync(hub.Time, saved.Token)) : Task.CompletedTask;
-        Task cleaning = hub.Run(() => RemoveMovedFilesAsync(hub));
-        Task[] loops =
+        List<Func<Task>> loops =
         [
-            hub.Run(broker.RunAsync), hub.Run(new TopicWatch(hub).RunAsync), hub.Run(() => SettingsWatch.RunAsync(hub)),
-            hub.Run(() => TidyAsync(hub, broker, api)), hub.Run(hub.Directory.RunAsync),
-            hub.Run(() => FailOnRestoreAsync(process.Restored, hub.Stopping)),
-            topic is null ? hub.Run(() => hub.Holds.RunAsync(null)) : hub.Run(() => UseTopicAsync(hub, topic, amqp)),
-            topic is null ? Task.CompletedTask : hub.Run(() => WatchAsync(topic, topicLoop, hub.Stopping)),
+            broker.RunAsync, new TopicWatch(hub).RunAsync, hub.Directory.RunAsync,
+            () => SettingsWatch.RunAsync(hub), () => TidyAsync(hub, broker, api),
         ];
+        if (topic is not null)
+        {
+            loops.Add(() => topic.WatchAsync(hub.Stopping));
+            loops.Add(() => hub.Holds.RunAsync(topic));
+        }
+
+        if (amqp is not null)
+        {
+            loops.Add(amqp.RunAsync);
+        }
+
+        Task running = Task.WhenAll(loops.Select(hub.Run));
         try
         {
             await ServeAsync(hub, broker, api, amqp, stopping);
@@ -114,101 +106,35 @@ internal sealed class GatewayRun(GatewayProcess process, StateMove? move)
         finally
         {
             await stopping.CancelAsync();
-            await Task.WhenAll(loops);
+            await running;
             await stopped.CancelAsync();
             await Task.WhenAll(hub.Publishers.DisposeAsync().AsTask(), hub.Topics.WhenStoppedAsync(), api.Queues.CloseAsync());
-            await broker.SaveUnfinishedAsync(StopWait);
-            await saved.CancelAsync();
-            await (move is null ? saving : topic!.StopAsync());
-            using (_stateLock.Enter())
-            {
-                state.Close("The gateway has stopped.");
-            }
-
-            await cleaning;
+            await broker.WhenWillsSentAsync().WaitAsync(StopWait, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await (topic?.StopAsync() ?? Task.CompletedTask);
+            process.Access.Changed = () => { };
         }
 
         await (hub.Failed.IsCompleted ? hub.Failed : Task.CompletedTask);
     }
 
-    /// <summary>Restores the queues once the topic is loaded, and runs them and the reports to the witnesses.</summary>
-    private async Task UseTopicAsync(Hub hub, StateTopic topic, AmqpBroker? amqp)
+    /// <summary>Lets each protocol take its part of the state, and then begins to commit.</summary>
+    private static (Broker Broker, HttpApi Api, AmqpBroker? Amqp) Load(Hub hub)
     {
-        topic.OnFailed = error => hub.Writer.OnFailed(error);
-        amqp?.WarnOfRisks();
-        await topic.Loaded.WaitAsync(hub.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!topic.Loaded.IsCompleted)
-        {
-            return;
-        }
-
-        using (_stateLock.Enter())
-        {
-            amqp?.Restore();
-            topic.Role.Activate();
-            if (move is null && topic.Store.JsonBytes > 0)
-            {
-                hub.Monitoring.Log.TopicStateIgnored(topic.Topic.Name);
-            }
-        }
-
-        Task reporting = hub.Run(() => hub.Holds.RunAsync(topic));
-        await (amqp?.RunAsync() ?? Task.CompletedTask);
-
-        // With only the queues in the topic, a newer process need not wait for the wills of this one.
-        await Task.WhenAll(reporting, move is null ? topic.StopAsync() : Task.CompletedTask);
-    }
-
-    /// <summary>Files of an older form go only when their content is committed in the present one.</summary>
-    private async Task RemoveMovedFilesAsync(Hub hub)
-    {
-        try
-        {
-            await _stateLock.Locked(hub.State.SaveAsync);
-            if (move is null)
-            {
-                hub.OldFiles.Delete();
-            }
-            else
-            {
-                move.Finish(hub.OldFiles);
-            }
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            // The next start finds the files again.
-        }
-    }
-
-    /// <summary>B5: the queues in memory are ahead of the restored cluster, and only a new start reads its state.</summary>
-    private static async Task FailOnRestoreAsync(CancellationToken restored, CancellationToken stopping)
-    {
-        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(restored, stopping);
-        await Task.Delay(Timeout.Infinite, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (restored.IsCancellationRequested)
-        {
-            throw new GatewayException(StateTopic.Restored);
-        }
-    }
-
-    private static (Broker Broker, HttpApi Api) Load(Hub hub)
-    {
-        if (hub.Limits != hub.Options.Limits && (hub.Options.Mqtt ?? hub.Options.Http) is not null)
-        {
-            hub.Monitoring.Log.LimitsLowered(hub.OwnTopic!.Topic.Name, hub.Limits.RetainedBytes, hub.Limits.QueuedBytes);
-        }
-
         using (hub.StateLock.Enter())
         {
             hub.Retained.Load();
             hub.Topics.Load();
-            hub.Unfinished.Load();
             Broker broker = new(hub);
             HttpApi api = new(hub, (input, output, address) => MqttConnection.ServeAsync(broker, new(input, output, address)));
             hub.OnTopicsChanged += api.Queues.CloseBarred;
             hub.Directory.Apply();
             hub.Topics.Start();
-            return (broker, api);
+            AmqpBroker? amqp = hub.Options.Amqp is null ? null : new AmqpBroker(hub, hub.OwnTopic!);
+            amqp?.WarnOfRisks();
+            amqp?.Restore();
+            hub.OwnTopic?.Role.Activate();
+            return (broker, api, amqp);
         }
     }
 

@@ -32,7 +32,6 @@ internal sealed record Limits
     /// <summary>What a message counts for beside its content.</summary>
     public const int MessageOverhead = 256;
 
-    private const int SavedPositionBytes = 100;
     private const int KiB = 1024;
     private const int MiB = 1024 * KiB;
 
@@ -112,13 +111,8 @@ internal sealed record Limits
     /// <summary>The positions to which the ids of events can refer.</summary>
     public int EventIdPositions { get; init; } = 250_000;
 
-    /// <summary>Lowers the limits on what MQTT and HTTP clients may have saved, so that it fits a state of this size.</summary>
-    public Limits Within(long stateBytes) => this with
-    {
-        RetainedBytes = Math.Min(RetainedBytes, stateBytes / 8),
-        QueuedBytes = Math.Min(QueuedBytes, stateBytes / 16),
-        EventIdPositions = (int)Math.Min(EventIdPositions, stateBytes / 16 / SavedPositionBytes),
-    };
+    /// <summary>The size of a state that leaves MQTT and HTTP clients room for all that these limits allow.</summary>
+    public long StateBytes => Math.Max(8 * RetainedBytes, 16 * QueuedBytes);
 
     /// <summary>Applies a setting such as connections=1000.</summary>
     /// <exception cref="FormatException">The name is unknown, or the value is invalid.</exception>

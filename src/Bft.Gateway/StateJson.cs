@@ -9,7 +9,6 @@ namespace Bft.Gateway;
 [JsonSourceGenerationOptions(
     JsonSerializerDefaults.Web, RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true,
     GenerationMode = JsonSourceGenerationMode.Metadata)]
-[JsonSerializable(typeof(object[]))]
 [JsonSerializable(typeof(bool))]
 [JsonSerializable(typeof(ulong))]
 [JsonSerializable(typeof(byte[]))]
@@ -19,9 +18,6 @@ namespace Bft.Gateway;
 [JsonSerializable(typeof(Filter))]
 [JsonSerializable(typeof(Will))]
 [JsonSerializable(typeof(Outgoing.SavedMessage))]
-[JsonSerializable(typeof(TopicSet.Version1))]
-[JsonSerializable(typeof(SavedSessions.Version1Group))]
-[JsonSerializable(typeof(SavedSessions.Version1Session))]
 [JsonSerializable(typeof(Backlog.Saved), TypeInfoPropertyName = "SavedBacklog")]
 [JsonSerializable(typeof(EventIds.Saved), TypeInfoPropertyName = "SavedEventIds")]
 [JsonSerializable(typeof(MqttSession.Saved), TypeInfoPropertyName = "SavedMqttSession")]

@@ -6,20 +6,18 @@ namespace Bft.Gateway.Tests;
 public sealed class ReadinessTests
 {
     [Fact]
-    public async Task Without_a_quorum_the_gateway_does_not_say_ready_and_lets_an_EventSource_try_again()
+    public async Task Without_a_quorum_the_gateway_waits_for_its_state_and_does_not_listen()
     {
         await using BftTestCluster witnesses = await BftTestCluster.StartAsync(new() { Clients = ["gw"], Groups = [] });
         await Task.WhenAll(witnesses.StopWitnessAsync(0), witnesses.StopWitnessAsync(1));
         await using LocalGateway gateway = new(witnesses, "gw", options => options);
-        await gateway.StartAsync();
 
-        using HttpResponseMessage plain = await gateway.Http.GetAsync("/topics/gw");
-        gateway.Http.DefaultRequestHeaders.Accept.Add(new("text/event-stream"));
+        Task starting = gateway.StartAsync();
+        await gateway.LogsAsync("Waiting for a quorum");
 
-        Assert.Equal(HttpStatusCode.ServiceUnavailable, plain.StatusCode);
-        Assert.StartsWith("retry: 1000\n", await gateway.Http.GetStringAsync("/topics/gw"), StringComparison.Ordinal);
-        Assert.DoesNotContain("ready on", gateway.Log, StringComparison.Ordinal);
+        Assert.False(starting.IsCompleted);
         await witnesses.StartWitnessAsync(0);
+        await starting;
         await gateway.LogsAsync("ready on");
         Assert.Equal(HttpStatusCode.OK, await gateway.PostAsync("/topics/gw", "x"));
     }

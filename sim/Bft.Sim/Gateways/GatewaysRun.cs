@@ -43,6 +43,17 @@ internal sealed class GatewaysRun
         _faultsPerMinute = Random.Next(2, 12);
         _machines = [.. Enumerable.Range(0, Random.Next(2, PlacesMax + 1)).Select(place => new Machine(this, place))];
         _gateways = new SimulatedGateway?[_machines.Length];
+        Payments = new ModelTopic<Payment>("payments", Witnesses);
+
+        // The device's many commits and the quick restarts would hide other faults, so only some runs have them.
+        if (seed % 4 == 0)
+        {
+            Device = new SimulatedDevice(this);
+            foreach (Machine machine in _machines)
+            {
+                machine.Folder = Random.NextInt64();
+            }
+        }
     }
 
     public Random Random { get; }
@@ -52,6 +63,10 @@ internal sealed class GatewaysRun
     public ModelTopic<StateRecord> State { get; }
 
     public ModelTopic<Content> Jobs { get; }
+
+    public ModelTopic<Payment> Payments { get; }
+
+    public SimulatedDevice? Device { get; }
 
     public Ledger Ledger { get; }
 
@@ -117,6 +132,8 @@ internal sealed class GatewaysRun
         Witnesses.Step();
         State.Spread(Random);
         Jobs.Spread(Random);
+        Payments.Spread(Random);
+        Device?.Step(_gateways[Random.Next(_gateways.Length)]?.Session);
         foreach (Machine machine in _machines)
         {
             machine.Tick();
@@ -138,6 +155,7 @@ internal sealed class GatewaysRun
         {
             case 0 or 1 when _gateways[machine.Place] is not null:
                 Crashes++;
+                machine.LastRun = null;
                 End(machine);
                 break;
             case 2 when machine.IsRunning:
@@ -166,6 +184,11 @@ internal sealed class GatewaysRun
         Ledger.OnStep(gateway);
         if (gateway.Role.Phase == RunPhase.Ended)
         {
+            if (gateway is { Session: not null, Role: { IsCutOff: true, IsSuperseded: false } })
+            {
+                machine.LastRun = new LastRun(gateway.Role.Id, gateway.Store);
+            }
+
             End(machine);
         }
     }

@@ -12,6 +12,7 @@ internal sealed class Ledger(GatewaysRun run)
         ["no-loss"] = "durability",
         ["kept-declarations"] = "durability",
         ["marked-repeats"] = "no-duplication",
+        ["exactly-once"] = "no-duplication",
         ["one-active"] = "thresholds",
         ["until-done"] = "until-done",
         ["failover"] = "validity",

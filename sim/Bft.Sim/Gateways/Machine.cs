@@ -16,6 +16,12 @@ internal sealed class Machine(GatewaysRun run, int place)
 
     public int Place => place;
 
+    /// <summary>G2: names the locked folder of its gateway, or is null if each process gets a new one.</summary>
+    public long? Folder { get; set; }
+
+    /// <summary>G9: what its process remembers.</summary>
+    public LastRun? LastRun { get; set; }
+
     public Moment Now => new((long)_monotonicMs, (long)_wallMs);
 
     public bool IsRunning => run.NowMs >= _frozenUntil && run.NowMs >= _suspendedUntil;

@@ -26,8 +26,9 @@ internal sealed class SimulatedGateway
         IsStandby = isStandby;
         Store = new TopicStore(null, NullLogger.Instance) { BytesMax = run.StateBytesMax };
         long random = run.Random.NextInt64();
+        random = RunId.RandomOf(machine.Folder ?? random, random);
 
-        // A standby that has a state file displaces the active gateway, as one without the option does.
+        // A standby that has a state file to move displaces the active gateway, as one without the option does.
         Role = new RunRole(Store, run.State.Topic, isStandby, random) { ClaimsAtOnce = !isStandby || random % 16 == 0 };
     }
 
@@ -45,6 +46,9 @@ internal sealed class SimulatedGateway
     /// <summary>Null until the state is loaded.</summary>
     public SimulatedBroker? Broker { get; private set; }
 
+    /// <summary>Null until the state is loaded, and in a run without the device.</summary>
+    public SimulatedSession? Session { get; private set; }
+
     public void Step()
     {
         if (Machine.IsConnected)
@@ -61,6 +65,7 @@ internal sealed class SimulatedGateway
         }
 
         Broker?.Step(isServing: !_isStopping);
+        Session?.Step(isServing: !_isStopping);
         if (Role.IsIdle && Machine.Now.MonotonicMs - _advancedAtMs < Role.PauseMs)
         {
             return;
@@ -97,6 +102,7 @@ internal sealed class SimulatedGateway
     public void End()
     {
         Broker?.End();
+        Session?.End();
         AbandonWrite();
     }
 
@@ -196,7 +202,9 @@ internal sealed class SimulatedGateway
             return;
         }
 
-        Store.Restore(history.Restore());
+        Store.Restore(LastRun.Continue(Machine.LastRun, history));
+        Machine.LastRun = null;
+        Session = _run.Device is null ? null : new SimulatedSession(_run, this);
         Broker = new SimulatedBroker(_run, this);
         Role.Activate();
     }

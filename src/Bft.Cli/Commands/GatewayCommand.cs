@@ -84,7 +84,7 @@ internal static class GatewayCommand
 
     private static readonly Option<bool> ReplaceState = new("--replace-state")
     {
-        Description = "Use this gateway's state file, and drop the sessions, cursors and retained messages that another standby has saved.",
+        Description = "Drop the sessions, cursors and retained messages in the gateway's topic for those of an old state file.",
     };
 
     public static Command Create() => new Subcommand("gateway", "Let AMQP, MQTT and HTTP clients publish and read with this identity.", RunAsync)

@@ -174,8 +174,7 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
         VirtualHostOptions[] hosts = named.Any(host => host.Name == "/" || host.Topic.Name == AmqpTopic)
             ? named
             : [new("/", new Topic(AmqpTopic)), .. named];
-        bool servesAmqp = named.Length > 0 || session.Has(Amqp)
-            || (StateTopicRules.WhyUnusable(client, "AMQP") is null && client.Cluster.MayPublish(hosts[0].Topic, client.Identity));
+        bool servesAmqp = named.Length > 0 || session.Has(Amqp) || client.Cluster.MayPublish(hosts[0].Topic, client.Identity);
         GatewayOptions options = new()
         {
             Mqtt = AddressOf(Mqtt, 1883),
@@ -223,7 +222,7 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
         });
         string where = context is null ? $" --cluster {Screen.Quoted(folder.Root)}" : "";
         string amqp = gateway.Amqp is null
-            ? $"off, because cluster.yaml does not grant the topics {AmqpTopic} and gateway/NAME"
+            ? $"off, because cluster.yaml does not grant the topic {AmqpTopic}"
             : $"amqp://{gateway.Amqp}{(gateway.Amqp.Port == 5672 || session.Has(Amqp) ? "" : " (another program has the port 5672)")}";
         session.Answer($"""
             The cluster is ready, with {cluster.Witnesses.Count} witnesses.

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Bft.Client;
 using Bft.Crypto;
 using Bft.Messaging;
@@ -37,6 +38,14 @@ internal sealed class Entry : IRetainedMessage
     /// <summary>The message with all its headers.</summary>
     public required Message Message { get; init; }
 
+    /// <summary>What the state holds of it. An encrypted message stays so, because the witnesses can read the state.</summary>
+    /// <remarks>An empty one needs no secrecy, and must look empty to delete a retained message.</remarks>
+    public Message SavedMessage => Encrypted?.Value is not { } signed ? Message
+        : Message.Payload.IsEmpty ? signed with { Payload = default }
+        : signed;
+
+    Message IRetainedMessage.Message => SavedMessage;
+
     public required Envelope Envelope { get; init; }
 
     /// <summary>Its name in the <see cref="NameMap"/>, or null if it has none or cannot be read.</summary>
@@ -67,6 +76,9 @@ internal sealed class Entry : IRetainedMessage
 
     public int Bytes => field > 0 ? field : field = BytesOf(Message) + (Large?.Manifest is { } manifest ? BytesOf(manifest) : 0);
 
+    /// <summary>The message as it was signed, if it is encrypted. The box keeps all other entries small.</summary>
+    private StrongBox<Message>? Encrypted { get; init; }
+
     /// <summary>Tells whether a header belongs to Bft or to the gateway's MQTT side, so that no client may set it.</summary>
     public static bool IsReserved(string name) =>
         name.StartsWith("bft-", StringComparison.OrdinalIgnoreCase) || name.StartsWith("mqtt-", StringComparison.OrdinalIgnoreCase);
@@ -95,6 +107,7 @@ internal sealed class Entry : IRetainedMessage
             Topic = delivery.Topic,
             Publisher = delivery.Publisher,
             Message = message,
+            Encrypted = isReadable && IsEncrypted(delivery.Message) ? new(CopyOf(delivery.Message)) : null,
             Envelope = envelope ?? Envelope.None,
             Name = isReadable ? names.NameOf(delivery.Topic, message.Subject) : null,
             Position = delivery.MessagePosition,
@@ -106,17 +119,20 @@ internal sealed class Entry : IRetainedMessage
         };
     }
 
-    /// <summary>Makes the entry of a message that was saved. It has no position.</summary>
-    public static Entry Restore(Topic topic, PublicKey publisher, Message message, NameMap names)
+    /// <summary>Makes the entry of a message that was saved. It has no position, and no name if it cannot be decrypted.</summary>
+    public static Entry Restore(Topic topic, PublicKey publisher, Message message, NameMap names, MessageBus? bus = null)
     {
         _ = Envelope.Read(message, out Envelope envelope);
+        bool isEncrypted = IsEncrypted(message) && !message.Payload.IsEmpty;
+        Message? plain = isEncrypted ? bus?.TryDecrypt(topic, publisher, message) : null;
         return new Entry
         {
             Topic = topic,
             Publisher = publisher,
-            Message = message,
+            Message = plain is { } content ? content with { Headers = [.. OuterHeaders(message), .. content.Headers ?? []] } : message,
+            Encrypted = isEncrypted ? new(message) : null,
             Envelope = envelope,
-            Name = names.NameOf(topic, message.Subject),
+            Name = isEncrypted && plain is null ? null : names.NameOf(topic, message.Subject),
         };
     }
 
@@ -170,6 +186,22 @@ internal sealed class Entry : IRetainedMessage
             : new Message { Subject = delivery.Message.Subject };
         return (message, received?.Envelope, error);
     }
+
+    private static bool IsEncrypted(in Message signed)
+    {
+        for (int i = 0; i < signed.Headers?.Count; i++)
+        {
+            if (signed.Headers[i].Name == SealHeader)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private static IEnumerable<MessageHeader> OuterHeaders(Message signed) =>
+        signed.Headers!.Where(header => Envelope.IsReserved(header.Name) && header.Name != SealHeader);
 
     private static bool HasPlainEnvelope(in Message message)
     {

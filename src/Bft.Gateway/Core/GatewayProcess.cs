@@ -7,15 +7,15 @@ namespace Bft.Gateway;
 /// <param name="Bus">The connections to the witnesses.</param>
 /// <param name="Options">The settings.</param>
 /// <param name="Monitoring">The log and the metrics.</param>
-/// <param name="Folder">The gateway's part of the data directory.</param>
-internal sealed record GatewayProcess(MessageBus Bus, GatewayOptions Options, Monitoring Monitoring, string Folder)
+/// <param name="Place">G2: a number that no other living process has, and that the next one in its folder gets too.</param>
+internal sealed record GatewayProcess(MessageBus Bus, GatewayOptions Options, Monitoring Monitoring, long Place)
 {
     public Access Access { get; } = new(Options, Monitoring.Log);
 
-    /// <summary>Is cancelled when the cluster is restored from backups.</summary>
-    public CancellationToken Restored { get; } = Bus.Client.NextRestore;
+    /// <summary>Is kept from the end of a run that could not save its state until the next has loaded one.</summary>
+    public LastRun? LastRun { get; set; }
 
-    /// <summary>A standby keeps no journal, or it would publish a crashed run's last messages when it takes over days later.</summary>
+    /// <summary>A journal would publish a crashed run's last messages whenever its disk is used again, perhaps days later.</summary>
     public PublisherOptions PublisherOptions { get; } =
-        new() { DisposeTimeout = TimeSpan.FromSeconds(2), KeepJournal = !Options.IsStandby, AllowLossOnDispose = true };
+        new() { DisposeTimeout = TimeSpan.FromSeconds(2), KeepJournal = false, AllowLossOnDispose = true };
 }

@@ -11,7 +11,7 @@ namespace Bft.Gateway;
 /// <remarks>Each run has its own. A standby makes a new one whenever it takes over.</remarks>
 internal sealed class Hub : IDisposable
 {
-    public const string NoRoomForState = "The gateway's own topic has no room for more state. Raise its retention.";
+    public const string NoRoomForState = "The gateway's own topic has no room for more state.";
 
     private const int CallsByDefault = 128;
     private const int UnusedAfterMs = 10_000;
@@ -32,17 +32,14 @@ internal sealed class Hub : IDisposable
         StateLock = stateLock;
         State = state;
         OwnTopic = ownTopic;
-        Limits = state is TopicStore inTopic ? Options.Limits.Within(inTopic.BytesMax) : Options.Limits;
-        OldFiles = new Version1Files(process.Folder, Monitoring.Log) { AreOutdated = state.HasLoaded };
         Directory = new DirectoryWatch(this);
         Names = new NameMap(Options.Topics, Options.Root);
         CallsForTopics = Math.Max(1, (Client.Cluster.Edge.PerKeyMax ?? CallsByDefault) / 4);
         CatchUps = new CallSlots(Math.Max(1, CallsForTopics / 2));
         Publishers = new PublisherPool(Client, ReceiptRule.ForUsers(process.PublisherOptions), CallsForTopics);
         (Topics, Retained, Writer) = (new TopicSet(this), new RetainedStore(this), new TopicWriter(this, Publishers));
-        (Unfinished, Readiness) = (new UnfinishedTopics(this), new Readiness(this));
+        Readiness = new Readiness(this);
         Holds = new TopicHolds(this);
-        KeepsJournals = process.PublisherOptions.KeepJournal;
     }
 
     public BftClient Client => Bus.Client;
@@ -51,7 +48,7 @@ internal sealed class Hub : IDisposable
 
     public GatewayOptions Options { get; }
 
-    public Limits Limits { get; }
+    public Limits Limits => Options.Limits;
 
     public TimeProvider Time => Options.Time;
 
@@ -66,13 +63,8 @@ internal sealed class Hub : IDisposable
     /// <summary>Where MQTT and HTTP clients have their state.</summary>
     public StateStore State { get; }
 
-    /// <summary>Null for a gateway that has neither AMQP nor a standby.</summary>
+    /// <summary>Null for a gateway that has only public topics, and so no state.</summary>
     public StateTopic? OwnTopic { get; }
-
-    /// <summary>The files of the first version, until their content is committed.</summary>
-    public Version1Files OldFiles { get; }
-
-    public bool KeepsJournals { get; }
 
     public DirectoryWatch Directory { get; }
 
@@ -87,8 +79,6 @@ internal sealed class Hub : IDisposable
     public TopicWriter Writer { get; }
 
     public TopicHolds Holds { get; }
-
-    public UnfinishedTopics Unfinished { get; }
 
     public RecentMessages.Budget RecentBudget { get; } = new();
 
@@ -155,8 +145,7 @@ internal sealed class Hub : IDisposable
     /// <summary>Tells whether a topic holds this gateway's state or status. No client may use those with its key.</summary>
     public bool IsOwn(Topic topic) => BuiltInTopics.Split(topic.Name) switch
     {
-        (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus, var name) =>
-            OwnTopic is not null && name == Client.Cluster.NameOf(Client.Identity),
+        (BuiltInTopics.Gateway or BuiltInTopics.GatewayStatus, var name) => name == Client.Cluster.NameOf(Client.Identity),
         (BuiltInTopics.Parked, _) => true,
         _ => false,
     };

@@ -97,7 +97,6 @@ internal sealed class PublishPipeline<TAck>
             catch (Exception error) when (IsFailure(error))
             {
                 hasFailed = true;
-                _hub.Writer.OnFailed(error);
                 onFailed(error);
             }
 
@@ -107,7 +106,6 @@ internal sealed class PublishPipeline<TAck>
             }
             else if (item.Publication is { } lost && item.Certified?.IsCompletedSuccessfully != true)
             {
-                _hub.Unfinished.OnAbandoned(lost.Topic);
                 _hub.Monitoring.OnDropped(lost.Topic, "its connection ended before it was certified, and it may never be.");
             }
 
@@ -136,7 +134,7 @@ internal sealed class PublishPipeline<TAck>
         /// <summary>What <see cref="TopicWriter.Prepare"/> has returned, and whatever else must come first.</summary>
         public Task Prepared { get; init; } = Task.CompletedTask;
 
-        /// <summary>The certificate of the message that this one repeats.</summary>
+        /// <summary>What else the answer waits for, such as the certificate of the message that this one repeats.</summary>
         public Task? Original { get; init; }
 
         /// <summary>Lets a repeat on a later connection wait for this message's certificate.</summary>

@@ -9,8 +9,8 @@ namespace Bft.Gateway;
 internal sealed class RetainedStore(Hub hub) : ISaved
 {
     public const string Kind = "retained";
+    public const string LinksKind = "links";
 
-    private const string LinksKind = "links";
     private const int SweepIntervalMs = 1000;
 
     private readonly Dictionary<Topic, RetainedMessages<Entry>> _topics = []; // bound: the limit on topics
@@ -19,7 +19,7 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     private HashSet<(Topic Topic, string Name)> _changed = []; // bound: the messages between two commits
     private long _sweepAt;
 
-    /// <summary>Restores the messages of the topics that are served. The others stay on disk.</summary>
+    /// <summary>Restores the messages of the topics that are served. The others stay saved.</summary>
     public void Load()
     {
         List<(Topic Topic, string Name)> hidden = [];
@@ -49,13 +49,6 @@ internal sealed class RetainedStore(Hub hub) : ISaved
         {
             hub.Monitoring.Log.RetainedHidden(names.Count(), names.Key.Name, names.First());
         }
-    }
-
-    /// <summary>Takes a topic's whole snapshot from the first version of the state.</summary>
-    public void Migrate(Topic topic, JsonObject saved)
-    {
-        Restore(topic, saved);
-        OnChanged(topic, "");
     }
 
     public void OnBatch(Topic topic, DeliveredBatch batch) => _topics.GetValueOrDefault(topic)?.OnBatch(batch);
@@ -140,7 +133,7 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     {
         if (!_topics.TryGetValue(topic, out RetainedMessages<Entry>? messages))
         {
-            messages = _topics[topic] = new(0, (publisher, message) => Entry.Restore(topic, publisher, message, hub.Names));
+            messages = _topics[topic] = new(0, (publisher, message) => Entry.Restore(topic, publisher, message, hub.Names, hub.Bus));
             messages.Changed = name => OnChanged(topic, name);
             messages.Counted = _budget.Count;
         }

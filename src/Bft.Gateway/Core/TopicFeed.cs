@@ -109,6 +109,14 @@ internal sealed class TopicFeed : ISaved
     public Task WhenCurrentAsync(CancellationToken cancellationToken) =>
         _published is { } last ? _hub.StateLock.WaitUntilAsync(_advanced, () => HasPassed(last), cancellationToken) : Task.CompletedTask;
 
+    /// <summary>Completes when the feed has read up to an end that the witnesses have shown, or cannot do so any more.</summary>
+    public Task ReadUpToAsync(Cursor end, CancellationToken cancellationToken)
+    {
+        ulong purge = PurgedUpTo;
+        Loop.Check();
+        return _hub.StateLock.WaitUntilAsync(_advanced, () => Head.Covers(end) || IsBarred || PurgedUpTo != purge, cancellationToken);
+    }
+
     /// <summary>Takes the next messages of a batch.</summary>
     public void Add(DeliveredBatch batch, ReadOnlySpan<Entry> entries)
     {

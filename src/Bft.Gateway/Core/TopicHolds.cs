@@ -37,7 +37,7 @@ internal sealed class TopicNeeds(Cursor end)
 /// <summary>U2: tells the witnesses what the gateway is done with, in the topics that keep their messages for it.</summary>
 /// <remarks>
 /// A round notes what all protocols need, and then waits until the state of that moment or a later one is saved. Needs only
-/// shrink or move on, so no later run wants more. With a state topic, the lease keeps a replaced process from reporting.
+/// shrink or move on, so no later run wants more. The lease keeps a replaced process from reporting.
 /// </remarks>
 internal sealed class TopicHolds(Hub hub)
 {
@@ -50,18 +50,14 @@ internal sealed class TopicHolds(Hub hub)
     private readonly HashSet<Topic> _unserved = []; // which the log has named; bound: the same
     private Dictionary<Topic, TopicNeeds> _saved = []; // the same
     private TimeSpan _lockTime;
-    private bool? _hasUnreadTopic;
 
     /// <summary>Is called under the lock, so that each protocol adds what it needs.</summary>
     public Action<TopicNeeds> OnAsked { get; set; } = _ => { };
 
-    private Topic OwnTopic => StateTopic.TopicOf(hub.Client, BuiltInTopics.Gateway);
-
     public TopicHold Of(Topic topic) => _holds.GetOrAdd(topic, static (name, client) => new TopicHold(client, name), hub.Client);
 
     /// <summary>Runs until the gateway stops. The caller must not hold the lock.</summary>
-    /// <param name="state">The gateway's own topic, once it is restored, or null if the gateway does not use it.</param>
-    public async Task RunAsync(StateTopic? state)
+    public async Task RunAsync(StateTopic state)
     {
         while (!hub.Stopping.IsCancellationRequested)
         {
@@ -69,7 +65,7 @@ internal sealed class TopicHolds(Hub hub)
             {
                 await hub.Time.PauseAboutAsync(Interval + (_lockTime * PauseFactor), hub.Stopping);
                 hub.Stopping.ThrowIfCancellationRequested();
-                await (hub.Client.Cluster.Directory.HasHolds ? ReportAsync(state, hub.Stopping) : Task.CompletedTask);
+                await ReportAsync(state, hub.Stopping);
             }
             catch (Exception error) when (error is BftException or IOException)
             {
@@ -84,23 +80,12 @@ internal sealed class TopicHolds(Hub hub)
         await Task.WhenAll(_holds.Values.Select(hold => hold.DisposeAsync().AsTask()));
     }
 
-    private async Task ReportAsync(StateTopic? state, CancellationToken cancellationToken)
+    private async Task ReportAsync(StateTopic state, CancellationToken cancellationToken)
     {
-        if (state is null && _hasUnreadTopic is null)
-        {
-            if (!hub.StateLock.Locked(() => hub.Topics.Feeds.Any(feed => IsHeld(feed.Topic))))
-            {
-                return;
-            }
-
-            _hasUnreadTopic = await HasOwnTopicAsync(cancellationToken);
-        }
-
         Dictionary<Topic, TopicNeeds> needs = hub.StateLock.Locked(() => Collect(state));
         if (needs.Any(one => !one.Value.IsSame(_saved.GetValueOrDefault(one.Key))))
         {
-            await hub.StateLock.Locked(() => Task.WhenAll(hub.State.SaveAsync(), state?.Store.SaveAsync() ?? Task.CompletedTask))
-                .WaitAsync(cancellationToken);
+            await hub.StateLock.Locked(hub.State.SaveAsync).WaitAsync(cancellationToken);
             _saved = needs;
         }
 
@@ -123,15 +108,16 @@ internal sealed class TopicHolds(Hub hub)
         }
     }
 
-    private Dictionary<Topic, TopicNeeds> Collect(StateTopic? state)
+    private Dictionary<Topic, TopicNeeds> Collect(StateTopic state)
     {
         long begun = hub.Time.GetTimestamp();
         Dictionary<Topic, TopicNeeds> all = [];
-        foreach (TopicFeed feed in hub.Topics.Feeds.Where(feed => feed is { HasPosition: true, IsBarred: false } && IsHeld(feed.Topic)))
+        IEnumerable<TopicFeed> feeds = hub.Client.Cluster.Directory.HasHolds ? hub.Topics.Feeds : [];
+        foreach (TopicFeed feed in feeds.Where(feed => feed is { HasPosition: true, IsBarred: false } && IsHeld(feed.Topic)))
         {
-            if (HasUnservedState(feed.Topic, state))
+            if (HasUnservedQueues(feed.Topic, state))
             {
-                ReportUnserved(feed.Topic);
+                ReportUnserved(feed.Topic, state);
                 continue;
             }
 
@@ -144,7 +130,7 @@ internal sealed class TopicHolds(Hub hub)
             OnAsked(needs);
         }
 
-        if (state?.Role.BeforeSnapshot is { } replaced && IsHeld(state.Topic))
+        if (state.Role.BeforeSnapshot is { } replaced)
         {
             all[state.Topic] = new TopicNeeds(replaced);
         }
@@ -157,29 +143,17 @@ internal sealed class TopicHolds(Hub hub)
     private bool IsHeld(Topic topic) => !BuiltInTopics.IsMail(topic.Name) && (_holds.GetValueOrDefault(topic)?.MayHaveCopies == true
         || hub.Client.Cluster.PolicyFor(topic)?.UntilDone.Contains(hub.Client.Cluster.NameOf(hub.Client.Identity), StringComparer.Ordinal) == true);
 
-    /// <summary>Queues, sessions and cursors that an earlier run has saved, and that this one does not serve, may need anything.</summary>
-    private bool HasUnservedState(Topic topic, StateTopic? state)
-    {
-        if (state is null)
-        {
-            return _hasUnreadTopic == true;
-        }
+    /// <summary>Queues that an earlier run has saved, and that this one does not serve, may need anything.</summary>
+    private bool HasUnservedQueues(Topic topic, StateTopic state) => state.Store.BytesUnder(topic.Name).Value > 0
+        && (hub.Options.Amqp is null || hub.Options.VirtualHosts.All(host => host.Topic != topic));
 
-        bool servesQueues = hub.Options.Amqp is not null && hub.Options.VirtualHosts.Any(host => host.Topic == topic);
-        bool servesSessions = hub.State == state.Store;
-        return (!servesQueues && state.Store.BytesUnder(topic.Name).Value > 0) || (!servesSessions && state.Store.JsonBytes > 0);
-    }
-
-    private void ReportUnserved(Topic topic)
+    private void ReportUnserved(Topic topic, StateTopic state)
     {
         if (_unserved.Add(topic))
         {
             hub.Monitoring.OnNotReleased(
-                $"The topic '{OwnTopic}' holds a state that this gateway does not serve, and which may need all of '{topic}'. "
-                + "Start with the --amqp, --vhost and --standby of the earlier runs, or purge the first topic.");
+                $"The topic '{state.Topic}' holds queues that this gateway does not serve, and which may need all of '{topic}'. "
+                + "Start with the --amqp and --vhost of the earlier runs, or purge the first topic.");
         }
     }
-
-    private async Task<bool> HasOwnTopicAsync(CancellationToken cancellationToken) =>
-        (await hub.Client.GetHeadAsync(OwnTopic, cancellationToken)).Positions.Count > 0;
 }

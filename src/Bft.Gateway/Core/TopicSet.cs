@@ -1,5 +1,3 @@
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using System.Threading.RateLimiting;
 using Bft.Client;
 using Bft.Protocol.Model;
@@ -49,11 +47,11 @@ internal sealed class TopicSet : IDisposable
 
     public bool IsReady => IsListed && _starting.Count == 0;
 
-    /// <summary>Completes when the first positions are on disk. A crash before that would begin at the topics' ends again.</summary>
+    /// <summary>Completes when the first positions are saved. A crash before that would begin at the topics' ends again.</summary>
     public Task Saved { get; private set; } = Task.CompletedTask;
 
     /// <summary>
-    /// The served topics whose saved state stayed on disk, because the key could not read them at the start. A new feed
+    /// The served topics whose saved state was not loaded, because the key could not read them at the start. A new feed
     /// would overwrite that state. Only <see cref="Load"/> changes the set.
     /// </summary>
     public HashSet<Topic> Unloaded { get; } = [];
@@ -80,18 +78,6 @@ internal sealed class TopicSet : IDisposable
     {
         _hub.State.Load<string[]>(ServedKind, (_, saved) => (_served, _known) = (saved, new(saved.Select(name => new Topic(name)), null)));
         _hub.State.Load<byte[]>(TopicFeed.Kind, (_, saved) => Restore(Cursors.Parse(saved)));
-        _hub.OldFiles.Load<JsonObject>(
-            TopicFeed.Kind,
-            file =>
-            {
-                Cursor head = Cursors.Parse(file.Deserialize(StateJson.Default.Version1)!.Cursor);
-                if (!_feeds.ContainsKey(head.Topic))
-                {
-                    _hub.Retained.Migrate(head.Topic, file);
-                    _hub.State.SaveLater(Restore(head) ?? throw new FormatException("The cursor belongs to another topic."));
-                }
-            },
-            isWanted: file => file["topic"]?.GetValue<string>() is not { } name || IsLoaded(new Topic(name)));
         _feeds.Values.ToList().ForEach(feed => feed.PurgedUpTo = 0);
         _hub.State.Load<ulong>(TopicFeed.PurgeKind, (name, counter) => Find(new Topic(name))?.PurgedUpTo = counter);
         foreach (Topic topic in _hub.Options.NamedTopics.Where(Keeps))
@@ -247,8 +233,6 @@ internal sealed class TopicSet : IDisposable
         _ = isReady || _starting.Add(feed);
         return feed;
     }
-
-    internal sealed record Version1(string Topic, byte[] Cursor);
 }
 
 internal sealed class TooManyTopicsException(string message) : Exception(message);

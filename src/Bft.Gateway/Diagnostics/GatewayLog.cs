@@ -47,7 +47,7 @@ internal static partial class GatewayLog
     [LoggerMessage(711, LogLevel.Warning, "A message of topic {Topic} was dropped: {Reason}")]
     public static partial void Dropped(this ILogger log, string topic, string reason);
 
-    [LoggerMessage(712, LogLevel.Warning, "Ended the session {Client}, because retention has deleted messages that it had not read.")]
+    [LoggerMessage(712, LogLevel.Warning, "Ended the session {Client}, because retention or a restore has taken messages that it had not read.")]
     public static partial void SessionLost(this ILogger log, string client);
 
     [LoggerMessage(713, LogLevel.Warning,
@@ -78,14 +78,11 @@ internal static partial class GatewayLog
     [LoggerMessage(721, LogLevel.Error, "Reading topic {Topic} failed, and will be tried again: {Reason}")]
     public static partial void ReadFailed(this ILogger log, string topic, string reason);
 
-    [LoggerMessage(722, LogLevel.Error, "Could not save the gateway's state, and will try again: {Reason}")]
-    public static partial void SaveFailed(this ILogger log, string reason);
-
     [LoggerMessage(723, LogLevel.Error, "Ignoring the damaged file {File}. What it held starts anew.")]
     public static partial void Damaged(this ILogger log, string file);
 
     [LoggerMessage(724, LogLevel.Error,
-        "Ignoring {Count} damaged lines of {File}, and keeping a copy as .damaged. What they held is lost.")]
+        "Ignoring {Count} damaged lines of {File}, which stays as .old. What they held is lost.")]
     public static partial void DamagedLines(this ILogger log, int count, string file);
 
     [LoggerMessage(729, LogLevel.Warning,
@@ -112,12 +109,14 @@ internal static partial class GatewayLog
         "Ended the session {Client} with its messages, because its user has lost a right that it used.")]
     public static partial void SessionRevoked(this ILogger log, string client);
 
-    [LoggerMessage(732, LogLevel.Warning, "Dropped a message of the bridge {Client}, which cannot be told: {Reason}")]
+    [LoggerMessage(732, LogLevel.Warning,
+        "Refused a message of the bridge {Client}, which cannot be told. At QoS 1 and 2, the bridge keeps it and sends it "
+        + "again on its next connection. {Reason}")]
     public static partial void BridgeRefused(this ILogger log, string client, string reason);
 
     [LoggerMessage(733, LogLevel.Warning,
         "{Count} retained messages of topic {Topic}, such as {Name}, are not served, because their names now belong to "
-        + "another topic. They stay on disk.")]
+        + "another topic. They stay saved.")]
     public static partial void RetainedHidden(this ILogger log, int count, string topic, string name);
 
     [LoggerMessage(734, LogLevel.Warning,
@@ -138,8 +137,15 @@ internal static partial class GatewayLog
     [LoggerMessage(740, LogLevel.Error, "Using the gateway's own topic {Topic} failed, and will be tried again: {Reason}")]
     public static partial void StateTopicFailed(this ILogger log, string topic, string reason);
 
-    [LoggerMessage(741, LogLevel.Warning, "The topic {Topic} holds the gateway's state, but {Risk}. Change its entry.")]
-    public static partial void StateTopicAtRisk(this ILogger log, string topic, string risk);
+    [LoggerMessage(770, LogLevel.Warning,
+        "Waiting for a quorum, because the gateway listens only when it has its state from the topic {Topic}. "
+        + "Check the witnesses with `bft status`.")]
+    public static partial void WaitingForState(this ILogger log, string topic);
+
+    [LoggerMessage(771, LogLevel.Warning,
+        "The cluster was restored, so the sessions, cursors and retained messages in {Topic} are those of its backup. "
+        + "They lack what came after that.")]
+    public static partial void StateFromBackup(this ILogger log, string topic);
 
     [LoggerMessage(742, LogLevel.Information,
         "Virtual host {Host} has {Queues} queues with {Messages} messages.")]
@@ -161,7 +167,7 @@ internal static partial class GatewayLog
     public static partial void QueueDropped(this ILogger log, string queue, string topic, long count, string reason);
 
     [LoggerMessage(747, LogLevel.Warning,
-        "The last acknowledgements could not be saved in topic {Topic}, so their messages will come again.")]
+        "The last changes could not be saved in topic {Topic}, so acknowledged messages and wills may come again.")]
     public static partial void LastCommitFailed(this ILogger log, string topic);
 
     [LoggerMessage(748, LogLevel.Warning, "Blocked the AMQP client {Client}, because {Reason}.")]
@@ -194,27 +200,13 @@ internal static partial class GatewayLog
     [LoggerMessage(756, LogLevel.Warning, "This process is no longer the active gateway, because {Reason}.")]
     public static partial void SteppedDown(this ILogger log, string reason);
 
-    [LoggerMessage(757, LogLevel.Information,
-        "All state must fit the topic {Topic}, so retained-bytes is {Retained} and queued-bytes is {Queued}. "
-        + "Raise that topic's retention for more.")]
-    public static partial void LimitsLowered(this ILogger log, string topic, long retained, long queued);
-
     [LoggerMessage(758, LogLevel.Information,
         "This gateway takes over at once, to move the sessions, cursors and retained messages in {Folder} to the topic {Topic}.")]
     public static partial void MovingState(this ILogger log, string folder, string topic);
 
-    [LoggerMessage(761, LogLevel.Warning,
-        "The sessions, cursors and retained messages in {Folder} are not used, because another standby has saved others in the topic "
-        + "{Topic}. To use them instead, restart with --replace-state. Otherwise, delete the folder's state files.")]
-    public static partial void StateFileUnused(this ILogger log, string folder, string topic);
-
     [LoggerMessage(762, LogLevel.Warning,
-        "The sessions, cursors and retained messages that another standby has saved in {Topic} are dropped, as --replace-state asks.")]
+        "The sessions, cursors and retained messages in {Topic} are dropped, as --replace-state asks.")]
     public static partial void StateReplaced(this ILogger log, string topic);
-
-    [LoggerMessage(759, LogLevel.Warning,
-        "The topic {Topic} holds sessions, cursors and retained messages, which only a gateway with --standby serves.")]
-    public static partial void TopicStateIgnored(this ILogger log, string topic);
 
     [LoggerMessage(760, LogLevel.Warning, "The argument {Argument} has no effect at this gateway. It was first given for queue {Queue}.")]
     public static partial void ArgumentIgnored(this ILogger log, string argument, string queue);

@@ -156,7 +156,7 @@ internal sealed class Monitoring : IDisposable
 
     public void OnBridgeRefused(string client, string reason)
     {
-        Interlocked.Increment(ref _dropped);
+        Interlocked.Increment(ref _refused);
         Within(_losses)?.BridgeRefused(client, reason);
     }
 

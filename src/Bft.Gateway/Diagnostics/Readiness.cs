@@ -92,7 +92,7 @@ internal sealed class Readiness(Hub hub)
         : !_hasQuorum ? "no quorum"
         : !AreTopicsReady() ? "reading its topics"
         : WhyStarting() is { } why ? why
-        : hub.State.Failure is not null || hub.Writer.IsDiskFailing ? "cannot write to its disk"
+        : hub.Writer.IsDiskFailing ? "cannot write to its disk"
         : _addresses is null ? "starting"
         : null;
 

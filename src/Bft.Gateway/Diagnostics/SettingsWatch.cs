@@ -32,7 +32,7 @@ internal static class SettingsWatch
 
             if (key.HasChanged())
             {
-                // The connections and journals belong to the key with which the gateway has started.
+                // The connections belong to the key with which the gateway has started.
                 hub.Monitoring.Log.RestartGateway(hub.Client.Options.KeyFile!);
             }
         }

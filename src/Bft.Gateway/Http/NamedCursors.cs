@@ -14,7 +14,6 @@ internal sealed class NamedCursors
     {
         _hub = hub;
         hub.State.Load<Saved>(Kind, (_, saved) => _cursors[(saved.User, saved.Name)] = Cursors.Parse(saved.Cursor));
-        hub.OldFiles.Load<Saved>(Kind, saved => Set(saved.User, saved.Name, Cursors.Parse(saved.Cursor)));
         hub.OnPurged += (kept, _) => OnPurged(kept);
         hub.OnTopicsChanged += DeleteRemoved;
         hub.Holds.OnAsked += AddNeeds;

@@ -34,9 +34,10 @@ internal sealed class MessageMap(Hub hub)
     /// <param name="packet">A PUBLISH whose alias is resolved.</param>
     /// <param name="user">Who sent it.</param>
     /// <param name="origin">Marks the message for a session that does not want its own.</param>
+    /// <param name="mark">The encoded <see cref="PacketMark"/> of a durable session's message at QoS 2.</param>
     /// <returns>Null for the state of a bridge, if that has no place here.</returns>
     /// <exception cref="MqttRefusal">The message cannot be published.</exception>
-    public Publication? ToPublication(MqttPublishPacket packet, User user, byte[]? origin)
+    public Publication? ToPublication(MqttPublishPacket packet, User user, byte[]? origin, byte[]? mark = null)
     {
         (Topic Topic, string Subject)? target = hub.Names.Resolve(packet.Topic);
         if (target is not var (topic, subject) || !user.MayPublish(topic) || !hub.Writer.MayPublish(topic))
@@ -63,6 +64,7 @@ internal sealed class MessageMap(Hub hub)
         Add(ResponseHeader, packet.ResponseTopic is { } response ? Encoding.UTF8.GetBytes(response) : null);
         Add(CorrelationHeader, packet.CorrelationData);
         Add(OriginHeader, origin);
+        Add(PacketMark.Header, mark);
         string? id = null;
         foreach (MqttUserProperty property in packet.UserProperties ?? [])
         {

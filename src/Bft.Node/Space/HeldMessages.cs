@@ -151,7 +151,7 @@ internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Fun
             bool hasHolds = _rules.Directory.HasHolds;
             _topics.Clear();
             _topics.UnionWith(store.Topics.Select(list => list.Topic)
-                .Where(topic => (hasHolds || UseOf(topic) is Use.Copies or Use.Mail or Use.DeadLetters) && ConsumersOf(topic) is [_, ..]));
+                .Where(topic => (hasHolds || UseOf(topic) != Use.Messages) && ConsumersOf(topic) is [_, ..]));
         }
 
         int mail = PassExpiredMail();
@@ -176,12 +176,24 @@ internal sealed class HeldMessages(WitnessJournal journal, BatchStore store, Fun
         .Where(sender => BytesOf(sender) > UnreadBytesMax)
         .Select(sender => (sender.Key, "the mailbox is full"));
 
-    /// <summary>Only the organisations above an equal part wait. A consumer's state never does, because writing frees it.</summary>
+    /// <summary>A consumer's state is freed by writing more. So a group's has no limit, and a gateway's a distant one.</summary>
+    private long? LimitOf(Topic topic)
+    {
+        TopicPolicy? policy = cluster().PolicyFor(topic);
+        if (GatewayState.IsIn(topic))
+        {
+            return GatewayState.NeededBytesMax(policy);
+        }
+
+        return UseOf(topic) == Use.State ? null : policy?.RetainBytes;
+    }
+
+    /// <summary>Only the organisations above an equal part wait.</summary>
     private IEnumerable<(Account, string)> FullTopics(Held[] needed)
     {
         foreach (IGrouping<Topic, Held> topic in needed.GroupBy(one => one.Log.Header.Topic))
         {
-            if (UseOf(topic.Key) == Use.State || cluster().PolicyFor(topic.Key)?.RetainBytes is not { } limit || BytesOf(topic) <= limit)
+            if (LimitOf(topic.Key) is not { } limit || BytesOf(topic) <= limit)
             {
                 continue;
             }

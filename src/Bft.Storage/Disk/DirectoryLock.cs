@@ -13,6 +13,9 @@ public sealed class DirectoryLock : IDisposable
     /// <summary>False when the directory was removed, moved or replaced since: what is open in it is written on, and nobody finds it again.</summary>
     public bool IsInPlace => _lock.IsInPlace;
 
+    /// <summary>Two locks with the same identity are never held at once. A copy of the directory has another one.</summary>
+    internal string Identity => _lock.Identity;
+
     /// <summary>Takes the lock of a directory, which is created if it is missing.</summary>
     /// <returns>Null if somebody else holds it, in this process or another.</returns>
     /// <exception cref="DiskException">The lock file cannot be opened or locked.</exception>

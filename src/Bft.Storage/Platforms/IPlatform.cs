@@ -52,4 +52,7 @@ internal interface IFileLock : IDisposable
 {
     /// <inheritdoc cref="DirectoryLock.IsInPlace"/>
     bool IsInPlace { get; }
+
+    /// <inheritdoc cref="DirectoryLock.Identity"/>
+    string Identity { get; }
 }

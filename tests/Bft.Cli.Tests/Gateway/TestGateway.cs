@@ -19,9 +19,15 @@ public sealed partial class TestGateway(TestCluster cluster, params string[] opt
         Process = BftProcess.Start(
             ["gateway", "--cluster", cluster.Yaml, "--mqtt", $"127.0.0.1:{MqttPort}", "--http", $"127.0.0.1:{HttpPort}", "--stop-with-input", .. options]);
         await Process.SeenAsync("ready on");
-        Match ready = Ports().Match(Process.Written());
-        (HttpPort, MqttPort) = (int.Parse(ready.Groups["http"].Value, CultureInfo.InvariantCulture), int.Parse(ready.Groups["mqtt"].Value, CultureInfo.InvariantCulture));
+        FindPorts();
         return this;
+    }
+
+    /// <summary>Takes the ports of the process's newest run.</summary>
+    public void FindPorts()
+    {
+        Match ready = Ports().Matches(Process.Written())[^1];
+        (HttpPort, MqttPort) = (int.Parse(ready.Groups["http"].Value, CultureInfo.InvariantCulture), int.Parse(ready.Groups["mqtt"].Value, CultureInfo.InvariantCulture));
     }
 
     public async Task KillAsync()

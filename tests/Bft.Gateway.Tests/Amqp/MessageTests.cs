@@ -226,25 +226,6 @@ public sealed class MessageTests(GatewayCluster cluster)
     }
 
     [Fact]
-    public async Task Records_of_other_keys_in_the_gateways_topic_do_not_count()
-    {
-        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());
-        using (RawAmqp before = await gateway.OpenAmqpAsync())
-        {
-            await before.DeclareAsync("q");
-            await before.ConfirmAsync(Publish("", "q", "kept"));
-        }
-
-        byte[] empty = new StateRecord(RecordKind.Snapshot, true, new(long.MaxValue - 1, 0), 1).Encode([], 100).Single();
-        await gateway.PublishAsOtherAsync($"gateway/{gateway.Name}", new Message(empty) { Subject = StateReader.Subject });
-        await gateway.RestartAsync();
-
-        using RawAmqp after = await gateway.OpenAmqpAsync();
-        Assert.Equal(1, await after.DeclareAsync("q"));
-        Assert.Contains("holds the gateway's state, but", gateway.Log, StringComparison.Ordinal);
-    }
-
-    [Fact]
     public async Task A_state_of_a_newer_release_stops_the_start_instead_of_being_ignored()
     {
         await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());

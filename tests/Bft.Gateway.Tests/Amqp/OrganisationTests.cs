@@ -155,31 +155,24 @@ public sealed class OrganisationTests : IAsyncLifetime
         Assert.Equal("kept", (await again.NextAsync()).Text());
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task U2_a_gateway_releases_nothing_while_a_standby_has_sessions_that_it_does_not_serve(bool hasAmqp)
+    [Fact]
+    public async Task U2_a_gateway_releases_nothing_while_its_state_has_queues_that_it_does_not_serve()
     {
         await ChangeAsync("acme", edit => edit.AddClient(NewKey("acme")));
         await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*"], ["*"])));
         await ChangeAsync("acme", edit => edit.KeepUntilDone(Orders, ["gate"]));
-        await using LocalGateway standby =
-            new(_cluster, "gate", options => options with { Topics = [new(Orders)], IsStandby = true }) { KeyFile = KeyOf("acme") };
-        await standby.StartAsync();
-        await standby.StopAsync();
+        await using LocalGateway earlier = new(_cluster, "gate", options => options.WithAmqp(Orders)) { KeyFile = KeyOf("acme") };
+        await earlier.StartAsync();
+        await earlier.StopAsync();
 
         await using LocalGateway plain =
-            new(_cluster, "gate", options => hasAmqp ? options.WithAmqp(Orders) : options with { Topics = [new(Orders)] })
-            {
-                KeyFile = KeyOf("acme"),
-                DataDirectory = Path.Combine(Path.GetDirectoryName(KeyOf("acme"))!, "other-disk"),
-            };
+            new(_cluster, "gate", options => options with { Topics = [new(Orders)] }) { KeyFile = KeyOf("acme") };
         await plain.StartAsync();
         Assert.Equal(HttpStatusCode.OK, await plain.PostAsync($"/topics/{Orders}", "kept"));
 
         await plain.LogsAsync($"which may need all of '{Orders}'");
 
-        // Without the other state, the gateway would report in this time that it is done with the message.
+        // Without the queues, the gateway would report in this time that it is done with the message.
         await Task.Delay(TimeSpan.FromSeconds(2));
         Assert.Equal(1, Assert.Single(await plain.Client.GetHoldsAsync(new Topic(Orders))).Messages);
     }

@@ -86,7 +86,7 @@ public sealed class DirectoryTests : IAsyncLifetime
         }
 
         await gateway.StopAsync();
-        Assert.Contains("backlog", gateway.SavedKinds());
+        Assert.Contains("backlog", await gateway.SavedKindsAsync());
         await (isDown ? Task.CompletedTask : gateway.StartAsync());
         await ChangeAsync(edit => edit.PurgeTopic(Site));
         await gateway.PublishAsOtherAsync(Site, Of("new", "new", "mqtt-retain=1"));
@@ -153,7 +153,7 @@ public sealed class DirectoryTests : IAsyncLifetime
         // The removal follows the purge, and the gateway reads it before it refuses.
         Assert.NotEqual(HttpStatusCode.OK, await gateway.PostAsync("/topics/acme/t1", "late"));
         await gateway.StopAsync();
-        Assert.Equal(["served"], gateway.SavedKinds());
+        Assert.Equal(["served"], await gateway.SavedKindsAsync());
     }
 
     [Fact]

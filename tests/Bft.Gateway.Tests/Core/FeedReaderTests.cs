@@ -22,7 +22,7 @@ public sealed class FeedReaderTests(GatewayCluster cluster)
         using Monitoring monitoring = new(NullLogger.Instance);
         using CancellationTokenSource stop = new(TimeSpan.FromMinutes(2));
         GatewayOptions options = new() { Topics = [topic], Log = TextWriter.Null };
-        GatewayProcess process = new(bus, options, monitoring, bus.Client.DataDirectory!);
+        GatewayProcess process = new(bus, options, monitoring, Place: 0);
         TopicStore store = new(null, NullLogger.Instance);
         using Hub hub = new(process, new StateLock(), store, null) { Stopping = stop.Token, Stopped = stop.Token };
         TopicFeed feed = new(hub, topic, new Cursor(topic));

@@ -33,14 +33,14 @@ public sealed class RetainedMessageTests(GatewayCluster cluster)
     }
 
     [Fact]
-    public async Task A_topic_file_of_the_first_version_without_positions_moves_into_the_log()
+    public async Task A_topic_file_of_the_first_version_without_positions_moves_into_the_topic()
     {
         await using LocalGateway gateway = await cluster.StartAsync();
         await gateway.StopAsync();
         await using BftClient other = cluster.Witnesses.Connect("other");
         string[] names = ["a", "b"];
         string path = Path.Combine(gateway.StateFolder, "topic-0.1.json");
-        File.Delete(Path.Combine(gateway.StateFolder, StateLog.Name));
+        await gateway.RollBackAsync([]);
         await File.WriteAllTextAsync(path, JsonSerializer.Serialize(
             new
             {

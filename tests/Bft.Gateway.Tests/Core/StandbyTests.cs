@@ -11,18 +11,15 @@ public sealed class StandbyTests(GatewayCluster cluster)
     private const string Waiting = "Waiting as a standby";
 
     [Fact]
-    public async Task G4_all_state_moves_from_the_file_to_the_topic_and_on_to_a_standby()
+    public async Task G4_all_state_moves_to_a_standby()
     {
-        bool isStandby = false;
-        await using LocalGateway first = await cluster.StartAsync(options => options.WithAmqp() with { IsStandby = isStandby });
+        await using LocalGateway first = await cluster.StartAsync(options => options.WithAmqp());
         using (RawMqtt reader = await first.ConnectAsync("reader", isDurable: true))
         {
             await reader.SubscribeAsync($"{first.Name}/own");
             await reader.PublishAsync(first.Packet("value", "kept", isRetained: true));
         }
 
-        isStandby = true;
-        await first.RestartAsync();
         await using LocalGateway second = first.Twin(isStandby: true);
         Task active = second.StartAsync();
         await second.LogsAsync(Waiting);
@@ -54,61 +51,6 @@ public sealed class StandbyTests(GatewayCluster cluster)
         Assert.Equal("unread", (await MailAsync(second)).GetProperty("payload").GetString());
 
         static async Task<JsonElement> MailAsync(LocalGateway gateway) => JsonElement.Parse(await gateway.Http.GetStringAsync("/inbox"));
-    }
-
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    [Trait("Category", "CI")]
-    public async Task G4_a_state_file_replaces_what_an_earlier_standby_has_unless_clients_rely_on_that(bool hasClients)
-    {
-        bool isStandby = false;
-        bool replaces = false;
-        await using LocalGateway old = await cluster.StartAsync(options => options with { IsStandby = isStandby, ReplacesState = replaces });
-        using (RawMqtt reader = await old.ConnectAsync("sleeper", isDurable: true))
-        {
-            await reader.SubscribeAsync($"{old.Name}/own");
-        }
-
-        await old.StopAsync();
-        string file = Path.Combine(old.StateFolder, StateLog.Name);
-        await old.PublishAsOtherAsync(TestMessages.Of("own", "between"));
-        await using LocalGateway early = old.Twin(isStandby: true);
-        await early.StartAsync();
-        using (RawMqtt newcomer = await early.ConnectAsync("newcomer", isDurable: hasClients))
-        {
-            await newcomer.SubscribeAsync($"{old.Name}/other");
-            await newcomer.PublishAsync(early.Packet("own", "later"));
-        }
-
-        isStandby = true;
-        await old.StartAsync();
-        await early.LogsAsync("no longer the active gateway");
-        Assert.Equal(hasClients, await HasSessionAsync("newcomer"));
-        Assert.Equal(hasClients, old.Log.Contains("restart with --replace-state", StringComparison.Ordinal));
-        if (hasClients)
-        {
-            replaces = true;
-            await old.RestartAsync();
-            Assert.False(await HasSessionAsync("newcomer"));
-        }
-
-        using RawMqtt back = await old.ConnectAsync("sleeper", isDurable: true);
-        Assert.Equal(["between", "later"], new[] { await back.ReadTextAsync(), await back.ReadTextAsync() }.Order(StringComparer.Ordinal));
-
-        // A crash before the file's renaming must not let the option move it again.
-        await HasSessionAsync("latest");
-        await old.StopAsync();
-        File.Move($"{file}.old", file);
-        File.Delete(Path.Combine(old.StateFolder, "state-in-topic"));
-        await old.StartAsync();
-        Assert.True(await HasSessionAsync("latest"));
-
-        async Task<bool> HasSessionAsync(string id)
-        {
-            using RawMqtt client = await old.ConnectAsync(id, isDurable: true);
-            return client.Answer.IsSessionPresent;
-        }
     }
 
     [Fact]

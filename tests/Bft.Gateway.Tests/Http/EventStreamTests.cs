@@ -27,7 +27,7 @@ public sealed class EventStreamTests(GatewayCluster cluster)
         Assert.Equal(HttpStatusCode.NotFound, await SendAsync(HttpMethod.Delete, "/cursors/c"));
         Assert.Equal(HttpStatusCode.NotFound, await SendAsync(HttpMethod.Post, $"/cursors/c?id={events[0].Id}"));
         await gateway.StopAsync();
-        Assert.DoesNotContain("cursor", gateway.SavedKinds());
+        Assert.DoesNotContain("cursor", await gateway.SavedKindsAsync());
 
         async Task<string?> FirstAsync(string from) => (await ReadAsync(gateway, from, 1))[0].Data.GetProperty("payload").GetString();
 
@@ -69,7 +69,7 @@ public sealed class EventStreamTests(GatewayCluster cluster)
         }
 
         string path = $"/topics/{gateway.Name}", id = (await ReadAsync(gateway, path, 10))[^1].Id;
-        Assert.Contains("event-id/", await File.ReadAllTextAsync(Path.Combine(gateway.StateFolder, StateLog.Name)), StringComparison.Ordinal);
+        Assert.Contains("event-id", await gateway.SavedKindsAsync());
         await gateway.RestartAsync();
         await gateway.PostAsync(path, "new");
 

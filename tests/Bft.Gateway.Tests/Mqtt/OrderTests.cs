@@ -162,8 +162,7 @@ public sealed class OrderTests(GatewayCluster cluster)
         using RawMqtt moved = await gateway.ConnectAsync("moved", change: Will($"{gateway.Name}/moved", "offline"));
         using RawMqtt watcher = await gateway.ConnectAsync("watcher", isDurable: true);
         await watcher.SubscribeAsync("#");
-        string path = Path.Combine(gateway.StateFolder, StateLog.Name);
-        byte[] atCrash = await File.ReadAllBytesAsync(path);
+        Dictionary<string, byte[]> atCrash = (await gateway.SavedAsync()).Restore();
         foreach (RawMqtt device in new[] { dead, moved })
         {
             await device.SendAsync(new MqttDisconnectPacket());
@@ -171,7 +170,7 @@ public sealed class OrderTests(GatewayCluster cluster)
         }
 
         await gateway.StopAsync();
-        await File.WriteAllBytesAsync(path, atCrash);
+        await gateway.RollBackAsync(atCrash);
         long later = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() + 1;
         await gateway.PublishAsOtherAsync(Of("moved", "online", "mqtt-retain=1", $"bft-time={later}"));
         await gateway.StartAsync();
@@ -180,23 +179,7 @@ public sealed class OrderTests(GatewayCluster cluster)
         Assert.Equal(["online", "offline"], await back.TakeAsync(2));
         await back.PingAsync();
         await gateway.StopAsync();
-        Assert.Empty(gateway.SavedKinds().Intersect(["will", "delivery"]));
-    }
-
-    [Fact]
-    public async Task A_will_that_the_disk_refuses_is_published_when_the_disk_works_again()
-    {
-        await using LocalGateway gateway = await StartAsync("refused-*");
-        using RawMqtt watcher = await gateway.ConnectAsync("watcher"), device = await gateway.ConnectAsync("device", change: Will("refused-1", "offline"));
-        await watcher.SubscribeAsync("#");
-        string obstacle = Path.Combine(gateway.StateFolder, "..", "..", "journal");
-        await File.WriteAllTextAsync(obstacle, "");
-
-        device.Dispose();
-        await gateway.LogsAsync("will be tried again");
-        File.Delete(obstacle);
-
-        Assert.Equal(["offline"], await watcher.TakeAsync(1));
+        Assert.Empty((await gateway.SavedKindsAsync()).Intersect(["will", "delivery"]));
     }
 
     [ProgramFact("mosquitto")]
@@ -220,24 +203,20 @@ public sealed class OrderTests(GatewayCluster cluster)
     }
 
     [Fact]
-    public async Task What_a_crash_would_need_is_on_disk_when_a_client_gets_its_answer()
+    public async Task What_a_crash_would_need_is_saved_when_a_client_gets_its_answer()
     {
         await using LocalGateway gateway = await cluster.StartAsync();
-        string path = Path.Combine(gateway.StateFolder, StateLog.Name);
-        Assert.Contains($"topic/{gateway.Name}", await File.ReadAllTextAsync(path), StringComparison.Ordinal);
-        using RawMqtt writer = await gateway.ConnectAsync("writer", isDurable: true);
-        await writer.SendAsync(RawMqtt.Publish(gateway.Name, "first", qos: 2));
-        await writer.ReadAsync<MqttPubRecPacket>();
-        await writer.SubscribeAsync($"{gateway.Name}/saves");
+        Assert.Contains("topic", await gateway.SavedKindsAsync());
+        using RawMqtt reader = await gateway.ConnectAsync("reader", isDurable: true);
+        await reader.SubscribeAsync($"{gateway.Name}/saves");
+        Assert.Contains("filter", await gateway.SavedKindsAsync());
         using RawMqtt device = await gateway.ConnectAsync("device", change: Will($"{gateway.Name}/status", "offline"));
+        Assert.Contains("will", await gateway.SavedKindsAsync());
 
-        string saved = await File.ReadAllTextAsync(path);
-
-        Assert.Contains($"{gateway.Name}/status", saved, StringComparison.Ordinal);
-        Assert.DoesNotContain("\"unreleased\":[1]", saved, StringComparison.Ordinal);
         await device.SendAsync(new MqttDisconnectPacket());
         await device.WhenClosedAsync();
-        Assert.Matches("\"will/[0-9]+\"]", await File.ReadAllTextAsync(path));
+
+        Assert.DoesNotContain("will", await gateway.SavedKindsAsync());
     }
 
     [Fact]

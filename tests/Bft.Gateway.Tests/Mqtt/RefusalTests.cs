@@ -21,7 +21,7 @@ public sealed class RefusalTests(GatewayCluster cluster)
     }
 
     [Fact]
-    public async Task A_bridge_gets_past_a_refused_message()
+    public async Task A_bridge_gets_past_a_refused_message_which_is_not_acknowledged()
     {
         await using LocalGateway gateway = await cluster.StartAsync();
         using RawMqtt reader = await gateway.ConnectAsync("reader");
@@ -31,12 +31,10 @@ public sealed class RefusalTests(GatewayCluster cluster)
         await bridge.SendAsync(Burst(gateway));
 
         Assert.Equal(["before", "after"], await reader.TakeAsync(2));
-        for (int id = 1; id <= 3; id++)
-        {
-            Assert.Equal(id, (await bridge.ReadAsync<MqttPubAckPacket>()).PacketIdentifier);
-        }
-
-        await gateway.LogsAsync("Dropped a message of the bridge");
+        Assert.Equal(1, (await bridge.ReadAsync<MqttPubAckPacket>()).PacketIdentifier);
+        Assert.Equal(3, (await bridge.ReadAsync<MqttPubAckPacket>()).PacketIdentifier);
+        await bridge.PingAsync();
+        await gateway.LogsAsync("Refused a message of the bridge");
     }
 
     private static MqttPacket[] Burst(LocalGateway gateway) =>

@@ -70,31 +70,7 @@ public sealed class SessionTests(GatewayCluster cluster)
         using RawMqtt clean = await gateway.ConnectAsync("reader");
         Assert.False(clean.Answer.IsSessionPresent);
         await gateway.StopAsync();
-        Assert.Equal(["served", "topic"], gateway.SavedKinds());
-    }
-
-    [Fact]
-    public async Task Damaged_lines_and_files_are_logged_and_set_aside_and_the_gateway_starts()
-    {
-        await using LocalGateway gateway = await cluster.StartAsync();
-        foreach (string id in new[] { "damaged", "whole" })
-        {
-            using RawMqtt reader = await gateway.ConnectAsync(id, isDurable: true);
-            await reader.SubscribeAsync($"{gateway.Name}/#");
-        }
-
-        await gateway.StopAsync();
-        string log = Path.Combine(gateway.StateFolder, StateLog.Name), old = Path.Combine(gateway.StateFolder, "session-0.1.json");
-        await File.WriteAllTextAsync(log, (await File.ReadAllTextAsync(log)).Replace("session/damaged", "session/DAMAGED", StringComparison.Ordinal));
-        await File.WriteAllTextAsync(old, "{\"clientId\":");
-
-        await gateway.StartAsync();
-
-        using RawMqtt lost = await gateway.ConnectAsync("damaged", isDurable: true), kept = await gateway.ConnectAsync("whole", isDurable: true);
-        Assert.Equal((false, true), (lost.Answer.IsSessionPresent, kept.Answer.IsSessionPresent));
-        Assert.All([log, old], path => Assert.True(File.Exists($"{path}.damaged")));
-        Assert.Contains($"damaged lines of {log}", gateway.Log, StringComparison.Ordinal);
-        Assert.Contains($"Ignoring the damaged file {old}", gateway.Log, StringComparison.Ordinal);
+        Assert.Equal(["served", "topic"], await gateway.SavedKindsAsync());
     }
 
     [Fact]

@@ -18,8 +18,8 @@ public sealed class WaitingMessageTests(GatewayCluster cluster)
         await live.TakeAsync(50);
         await gateway.StopAsync();
 
-        Assert.Contains("delivery", gateway.SavedKinds());
-        Assert.DoesNotContain("backlog", gateway.SavedKinds());
+        Assert.Contains("delivery", await gateway.SavedKindsAsync());
+        Assert.DoesNotContain("backlog", await gateway.SavedKindsAsync());
     }
 
     [Fact]
@@ -51,7 +51,7 @@ public sealed class WaitingMessageTests(GatewayCluster cluster)
 
         await gateway.LogsAsync("expired while it waited");
         await gateway.StopAsync();
-        Assert.DoesNotContain("delivery", gateway.SavedKinds());
+        Assert.DoesNotContain("delivery", await gateway.SavedKindsAsync());
     }
 
     [Fact]

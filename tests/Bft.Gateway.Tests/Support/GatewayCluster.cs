@@ -3,7 +3,7 @@ namespace Bft.Gateway.Tests;
 /// <summary>Four witnesses in this process. Each gateway gets a key of its own, and with it its own saved state.</summary>
 public sealed class GatewayCluster : IAsyncLifetime
 {
-    private const int GatewaysMax = 120;
+    private const int GatewaysMax = 160;
 
     private static readonly string[] Clients = ["other", .. Enumerable.Range(1, GatewaysMax).Select(number => $"gw{number}")];
 

@@ -43,11 +43,30 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
 
     public string StateFolder => Directory.GetDirectories(Path.Combine(_client.DataDirectory!, "gateway")).Single();
 
-    /// <summary>Returns the kinds of values that a stopped gateway has saved.</summary>
-    public string[] SavedKinds()
+    /// <summary>Returns the state that the next run would load.</summary>
+    public async Task<StateHistory> SavedAsync()
     {
-        using StateLog log = new(StateFolder);
-        return [.. log.Read().Keys.Select(key => key.Split('/')[0]).Distinct().Order(StringComparer.Ordinal)];
+        await using BftClient own = await ConnectAsOwnAsync();
+        return await ReaderOf(own).LoadAsync(Task.CompletedTask, CancellationToken.None).WaitAsync(Deadline);
+    }
+
+    /// <summary>Returns the kinds of values that are saved for MQTT and HTTP clients.</summary>
+    public async Task<string[]> SavedKindsAsync() =>
+    [
+        .. (await SavedAsync()).Restore().Keys.Where(TopicStore.IsJson).Select(key => key[1..].Split('/')[0])
+            .Distinct().Order(StringComparer.Ordinal),
+    ];
+
+    /// <summary>Gives a stopped gateway an earlier state, as if it had crashed then.</summary>
+    public async Task RollBackAsync(Dictionary<string, byte[]> values, bool isWhole = true)
+    {
+        await using BftClient own = await ConnectAsOwnAsync();
+        RunId run = new(1 + ((await SavedAsync()).Writer?.Counter ?? 0), 0);
+        List<byte[]> parts = [.. new StateRecord(RecordKind.Snapshot, IsLast: true, run, 1).Encode(values!, 1000)];
+        await using Publisher publisher = await own.OpenPublisherAsync(
+            StateTopic.TopicOf(own, "gateway/"), new() { KeepJournal = false, ReuseStreams = false });
+        Message[] messages = [.. parts.SkipLast(isWhole ? 0 : 1).Select(part => new Message(part) { Subject = StateReader.Subject })];
+        await (await publisher.SendManyAsync(messages)).Certified.WaitAsync(Deadline);
     }
 
     public static async Task UntilAsync(Func<bool> isMet)
@@ -61,6 +80,7 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
 
     public async Task StartAsync(ClusterFile? settings = null)
     {
+        await (_stop is not null && _running.IsFaulted ? _client.DisposeAsync() : ValueTask.CompletedTask);
         IPEndPoint any = new(IPAddress.Loopback, 0);
         GatewayOptions options = change(new() { Topics = [new Topic(name)], Mqtt = any, Http = any, Log = _log });
         int starts = Starts().Count;
@@ -141,6 +161,15 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
     {
         await StopAsync();
         Assert.DoesNotContain("Internal error", Log, StringComparison.Ordinal);
+    }
+
+    private static StateReader ReaderOf(BftClient own) => new(own, StateTopic.TopicOf(own, "gateway/"));
+
+    private async Task<BftClient> ConnectAsOwnAsync()
+    {
+        BftClient own = BftClient.Connect(BftClientOptions.FromFiles(cluster.ClusterFilePath, KeyFile ?? cluster.KeyFileOf(name)));
+        await (KeyFile is null ? Task.CompletedTask : own.Directory.RefreshAsync());
+        return own;
     }
 
     private sealed class LogLines : TextWriter

@@ -12,7 +12,7 @@ public sealed class GatewayTests
         {
             GatewaysRun run = new GatewaysRun((ulong)seed).Run();
             Assert.True(run.Ledger.Violation is null, $"Seed {seed}: {run.Ledger.Violation}");
-            hasTrouble |= run is { Crashes: > 0, Ledger: { TakeOvers: > 1, Confirms: > 0, Repeats: > 0 } };
+            hasTrouble |= run is { Crashes: > 0, Device.Number: > 0, Ledger: { TakeOvers: > 1, Confirms: > 0, Repeats: > 0 } };
         }
 
         Assert.True(hasTrouble);

@@ -23,7 +23,6 @@ internal sealed class Commits(TopicStore store, RunId run)
     private readonly Queue<Pending> _pending = new(); // bound: the commits of one search, or of ReadBackTimeoutMs
     private long _records;
     private long _changeBytes;
-    private long _snapshotAtMs;
 
     public bool NeedsSnapshot { get; private set; } = true;
 
@@ -38,7 +37,7 @@ internal sealed class Commits(TopicStore store, RunId run)
     /// <summary>Whether a last record is on its way.</summary>
     public bool HasLast => _pending.Any(pending => pending.Head is { IsLast: true });
 
-    /// <summary>A state above its limit leaves less of the retention for the changes between two snapshots.</summary>
+    /// <summary>A state above its limit leaves less room for the changes between two snapshots.</summary>
     private long ChangeBytesMax => store.Bytes > store.BytesMax
         ? store.BytesMax / 2
         : Math.Max(Math.Min(ChangeBytesMin, store.BytesMax), store.Bytes);
@@ -72,12 +71,8 @@ internal sealed class Commits(TopicStore store, RunId run)
 
         NeedsSnapshot = false;
         _changeBytes = 0;
-        _snapshotAtMs = now.MonotonicMs;
         return new OutgoingRecord(head, store.Values!);
     }
-
-    /// <summary>Makes the next record a snapshot if the last one is older than this.</summary>
-    public void RenewSnapshot(Moment now, long? ageMaxMs) => NeedsSnapshot |= now.MonotonicMs - _snapshotAtMs > ageMaxMs;
 
     public void OnCertified(Moment now)
     {

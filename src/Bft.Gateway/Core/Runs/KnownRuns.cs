@@ -10,8 +10,12 @@ internal sealed class KnownRuns
     /// <summary>The newest run that has written a state.</summary>
     public RunId Writer { get; private set; }
 
-    /// <summary>Tells whether each run but one has written its last record.</summary>
-    public bool HaveStoppedExcept(RunId own) => _hasStopped.All(run => run.Value || run.Key == own);
+    /// <summary>G2: tells whether each run has written its last record, or had the asker's place and so is dead.</summary>
+    public bool HaveStoppedFor(RunId asker) =>
+#if PLANTED
+        (Crypto.Planted.Is("gateway-takes-all-for-its-own") && _hasStopped.Keys.Any(run => run != asker && run.Place == asker.Place)) ||
+#endif
+        _hasStopped.All(run => run.Value || run.Key.Place == asker.Place);
 
     public void Add(StateRecord record)
     {

@@ -42,7 +42,7 @@ internal readonly record struct Fence(long Commit, Moment At);
 /// <param name="store">The state.</param>
 /// <param name="topic">The gateway's own topic.</param>
 /// <param name="isStandby">Whether it shows that it is alive, and steps down when it is cut off.</param>
-/// <param name="random">Tells it from another run with the same counter.</param>
+/// <param name="random">Tells it from another run with the same counter, and names its place. See <see cref="RunId.RandomOf"/>.</param>
 internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, long random)
 {
     /// <summary>The third second allows for clocks that run at different speeds.</summary>
@@ -83,8 +83,8 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
     /// <summary>How far the topic has been read.</summary>
     public Cursor Position { get; } = new(topic);
 
-    /// <summary>How old a snapshot may become, if the topic's retention has an age.</summary>
-    public long? SnapshotAgeMaxMs { get; set; }
+    /// <summary>The id of its claim.</summary>
+    public RunId Id => _run;
 
     /// <summary>Whether a newer run has claimed the topic.</summary>
     public bool IsSuperseded { get; private set; }
@@ -95,7 +95,7 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
     /// <summary>Whether no later moment will be covered.</summary>
     public bool IsOver => IsSuperseded || _stoppedAtMs is not null || Phase == RunPhase.Ended;
 
-    /// <summary>Whether only an input or the age of the snapshot can give the run something to do.</summary>
+    /// <summary>Whether only an input can give the run something to do.</summary>
     public bool IsIdle => Phase == RunPhase.Active && !isStandby && !_isProbed && !_isStopping && !_hasNews && !_lease.IsWanted
         && store.IsIdle && _commits!.IsIdle;
 
@@ -267,7 +267,7 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
     private void ChangePhase(Moment now)
     {
         if (Phase == RunPhase.Waiting && _searching == Searching.No
-            && (ClaimsAtOnce || _runs.HaveStoppedExcept(default) || _standby.IsRunSilent))
+            && (ClaimsAtOnce || _runs.HaveStoppedFor(new RunId(0, random)) || _standby.IsRunSilent))
         {
             // The clock keeps the order when a purge has deleted the earlier runs' records.
             _run = new RunId(Math.Max(_runs.Newest.Counter + 1, now.WallMs), random);
@@ -279,7 +279,7 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
         }
 
         if (Phase == RunPhase.Claiming && _lease.WasHeld && !IsSuperseded
-            && (_runs.HaveStoppedExcept(_run) || now.MonotonicMs - _claimedAtMs >= WaitMs))
+            && (_runs.HaveStoppedFor(_run) || now.MonotonicMs - _claimedAtMs >= WaitMs))
         {
             Phase = RunPhase.Loading;
         }
@@ -302,7 +302,6 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
 #if PLANTED
         needsRecord &= !Crypto.Planted.Is("gateway-sends-no-heartbeats");
 #endif
-        _commits?.RenewSnapshot(now, SnapshotAgeMaxMs);
         bool isCommitDue = needsRecord || _commits?.NeedsSnapshot == true || store.TimeUntilCommit(now.MonotonicMs, RecordIntervalMs) == 0;
         switch (Phase)
         {

@@ -56,7 +56,7 @@ internal sealed class StateHistory
             _records.TryGetValue(next, out SortedList<int, StateRecord>? parts) && parts.Count == parts.Values[0].Parts;
             next.Number++)
         {
-            StateRecord.Apply(Binary.Write(writer => parts.Values.ToList().ForEach(part => writer.Write(part.Content))), values);
+            StateRecord.Apply([.. parts.Values.Select(part => part.Content)], values);
         }
 
         return values;

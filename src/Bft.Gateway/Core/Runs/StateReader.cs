@@ -38,8 +38,8 @@ internal sealed class StateReader(BftClient client, Topic topic)
     ];
 
     /// <summary>Returns the state. It reads most of that at once, and the rest when the older runs can add nothing more.</summary>
-    /// <exception cref="FormatException">The state is damaged, or retention has deleted it.</exception>
-    public async Task<Dictionary<string, byte[]>> LoadAsync(Task olderRunsOver, CancellationToken cancellationToken)
+    /// <exception cref="FormatException">The state is deleted or lost.</exception>
+    public async Task<StateHistory> LoadAsync(Task olderRunsOver, CancellationToken cancellationToken)
     {
         Reading reading = await ReadBackAsync(cancellationToken);
         await olderRunsOver.WaitAsync(cancellationToken);
@@ -49,7 +49,7 @@ internal sealed class StateReader(BftClient client, Topic topic)
             reading = await ReadBackAsync(cancellationToken);
         }
 
-        return reading.IsUsable ? reading.History.Restore() : throw new FormatException("Retention has deleted its last snapshot.");
+        return reading.IsUsable ? reading.History : throw new FormatException("Its last snapshot is deleted or lost.");
     }
 
     /// <summary>Returns false if records have been deleted meanwhile.</summary>

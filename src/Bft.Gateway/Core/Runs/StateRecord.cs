@@ -3,6 +3,14 @@ namespace Bft.Gateway;
 /// <summary>Names a run, which is the time from one claim of a gateway's process to its end. A later one has a higher id.</summary>
 internal readonly record struct RunId(long Counter, long Random)
 {
+    private const int RandomBits = 23;
+
+    /// <summary>G2: two runs with the same place never live at the same time. It is the upper part of the second number.</summary>
+    public long Place => Random >> RandomBits;
+
+    /// <summary>Returns the second number of a run, from any two numbers that are not negative.</summary>
+    public static long RandomOf(long place, long random) => (place >> RandomBits << RandomBits) | (random % (1 << RandomBits));
+
     public static bool operator <(RunId left, RunId right) =>
         (left.Counter, left.Random).CompareTo((right.Counter, right.Random)) < 0;
 
@@ -32,6 +40,7 @@ internal enum RecordKind : byte
 internal sealed record StateRecord(RecordKind Kind, bool IsLast, RunId Run, long Number)
 {
     private const byte Version = 1;
+    private const int HeadBytes = 35;
 
     public int Part { get; init; }
 
@@ -44,35 +53,43 @@ internal sealed record StateRecord(RecordKind Kind, bool IsLast, RunId Run, long
     public bool IsLastPart => Part == Parts - 1;
 
     /// <summary>Returns the messages of a record with these values, of which null is a deletion.</summary>
+    /// <remarks>It makes one at a time, because a snapshot can be larger than an array.</remarks>
     public IEnumerable<byte[]> Encode(IEnumerable<KeyValuePair<string, byte[]?>> values, int partBytesMax)
     {
-        byte[] content = Binary.Write(writer =>
+        List<byte[]> pieces = [];
+        foreach ((string key, byte[]? value) in values)
         {
-            foreach ((string key, byte[]? value) in values)
+            pieces.Add(Binary.Write(writer =>
             {
                 writer.Write(key);
                 writer.Write7BitEncodedInt(value is null ? 0 : value.Length + 1);
-                writer.Write(value ?? []);
-            }
-        });
-        int parts = Math.Max(1, (content.Length + partBytesMax - 1) / partBytesMax);
-        return Enumerable.Range(0, parts).Select(part => Binary.Write(writer =>
+            }));
+            pieces.Add(value ?? []);
+        }
+
+        using JoinedStream content = new(pieces);
+        int parts = (int)Math.Max(1, (content.Length + partBytesMax - 1) / partBytesMax);
+        for (int part = 0; part < parts; part++)
         {
-            writer.Write((ReadOnlySpan<byte>)[Version, (byte)Kind, IsLast ? (byte)1 : (byte)0]);
+            byte[] message = new byte[HeadBytes + Math.Min(partBytesMax, content.Length - content.Position)];
+            using BinaryWriter writer = new(new MemoryStream(message));
+            writer.Write(Version);
+            writer.Write((byte)Kind);
+            writer.Write(IsLast);
             writer.Write(Run.Counter);
             writer.Write(Run.Random);
             writer.Write(Number);
             writer.Write(part);
             writer.Write(parts);
-            writer.Write(content, part * partBytesMax, Math.Min(partBytesMax, content.Length - (part * partBytesMax)));
-        }));
+            content.ReadExactly(message, HeadBytes, message.Length - HeadBytes);
+            yield return message;
+        }
     }
 
     /// <summary>Returns null for a message that is no record.</summary>
     /// <exception cref="FormatException">A newer release has written the record.</exception>
     public static StateRecord? TryParse(ReadOnlyMemory<byte> message)
     {
-        const int HeadBytes = 35;
         if (message.Length < HeadBytes)
         {
             return null;
@@ -96,7 +113,7 @@ internal sealed record StateRecord(RecordKind Kind, bool IsLast, RunId Run, long
 
     /// <summary>Applies the joined content of a record's parts.</summary>
     /// <exception cref="FormatException">The content is damaged.</exception>
-    public static void Apply(byte[] content, Dictionary<string, byte[]> values) => Binary.Read(content, reader =>
+    public static void Apply(List<byte[]> parts, Dictionary<string, byte[]> values) => Binary.Read(new JoinedStream(parts), reader =>
     {
         while (!reader.IsAtEnd())
         {

@@ -8,12 +8,14 @@ namespace Bft.Gateway;
 
 /// <summary>Runs a <see cref="RunRole"/> over the gateway's own topic: it searches, reads and writes for it.</summary>
 /// <remarks>Its methods take the state's lock. <see cref="Role"/> and <see cref="Store"/> expect that.</remarks>
-internal sealed class StateTopic
+internal sealed class StateTopic : IAsyncDisposable
 {
-    public const string Restored = "the cluster was restored from backups while the gateway ran. Start the gateway again.";
+    /// <summary>The topic must hold a snapshot, as many bytes of changes, and the next snapshot, with room to spare.</summary>
+    public const int TopicBytesPerStateByte = 4;
 
     private const int PartBytesMax = 512 * 1024;
     private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(8);
 
     /// <summary>The follower usually has what a search has found within this time, which saves a subscription.</summary>
     private static readonly TimeSpan FollowerWait = TimeSpan.FromMilliseconds(100);
@@ -26,15 +28,23 @@ internal sealed class StateTopic
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<string> _displaced = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly CancellationTokenSource _over = new();
+    private readonly CancellationToken _restored;
+    private readonly Task _running;
+    private int _sentParts;
 
-    public StateTopic(GatewayProcess process, StateLock stateLock, bool claimsAtOnce)
+    /// <summary>Begins a run.</summary>
+    public StateTopic(GatewayProcess process, StateLock stateLock, bool isStandby)
     {
         _process = process;
         _stateLock = stateLock;
+        _restored = Client.NextRestore;
         Topic = TopicOf(Client, BuiltInTopics.Gateway);
         _reader = new StateReader(Client, Topic);
         Store = new TopicStore(stateLock, process.Monitoring.Log) { BytesMax = BytesMaxOf(Client.Cluster.PolicyFor(Topic)) };
-        Role = new RunRole(Store, Topic, process.Options.IsStandby, Random.Shared.NextInt64()) { ClaimsAtOnce = claimsAtOnce };
+        long random = RunId.RandomOf(process.Place, Random.Shared.NextInt64());
+        Role = new RunRole(Store, Topic, isStandby, random) { ClaimsAtOnce = !isStandby };
+        _running = RunAsync(_over.Token);
     }
 
     public Topic Topic { get; }
@@ -46,14 +56,8 @@ internal sealed class StateTopic
     /// <summary>Is set when a fence may have become safe.</summary>
     public Signal Advanced { get; } = new();
 
-    /// <summary>Completes when the store has the state of the last run. <see cref="RunRole.Activate"/> must follow.</summary>
-    public Task Loaded => _loaded.Task;
-
     /// <summary>Completes with the reason when the run must stop serving.</summary>
     public Task<string> Displaced => _displaced.Task;
-
-    /// <summary>Is told why a record could not be written.</summary>
-    public Action<Exception> OnFailed { get; set; } = _ => { };
 
     private BftClient Client => _process.Bus.Client;
 
@@ -61,19 +65,126 @@ internal sealed class StateTopic
 
     public static Topic TopicOf(BftClient client, string prefix) => new($"{prefix}{client.Cluster.NameOf(client.Identity)}");
 
-    /// <summary>Retention must hold a snapshot, as many bytes of changes, and the next snapshot, with room to spare.</summary>
-    public static long BytesMaxOf(TopicPolicy? policy) => (policy?.RetainBytes ?? (1L << 32)) / 4;
+    public static long BytesMaxOf(TopicPolicy? policy) => GatewayState.NeededBytesMax(policy) / TopicBytesPerStateByte;
+
+    /// <summary>Returns true when the store has the state, and false if the token is cancelled before that.</summary>
+    /// <remarks><see cref="RunRole.Activate"/> must follow. It throws as <see cref="WatchAsync"/> does.</remarks>
+    public async Task<bool> TakeOverAsync(CancellationToken cancellationToken)
+    {
+        Task decided = Task.WhenAny(_loaded.Task, _displaced.Task, _running).WaitAsync(cancellationToken);
+        await decided.WaitAsync(QuietWait, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!decided.IsCompleted && _stateLock.Locked(() => Role.Phase) is RunPhase.Starting or RunPhase.Claiming && Role.ClaimsAtOnce)
+        {
+            _process.Monitoring.Log.WaitingForState(Topic.Name);
+        }
+
+        await decided.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await ThrowIfEndedAsync(cancellationToken);
+        return !cancellationToken.IsCancellationRequested;
+    }
+
+    /// <summary>Returns when the token is cancelled, or the run has stopped.</summary>
+    /// <exception cref="RunEndedException">The run is superseded or cut off, or the cluster was restored.</exception>
+    /// <exception cref="GatewayException">The state is damaged or deleted.</exception>
+    public async Task WatchAsync(CancellationToken cancellationToken)
+    {
+        await ((Task)Task.WhenAny(_displaced.Task, _running).WaitAsync(cancellationToken))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await ThrowIfEndedAsync(cancellationToken);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _over.CancelAsync();
+        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _over.Dispose();
+    }
+
+    /// <summary>Makes the last commit, and waits a while for it. The run must give its clients nothing more.</summary>
+    public async Task StopAsync()
+    {
+        bool isActive;
+        using (_stateLock.Enter())
+        {
+            isActive = Role.Phase == RunPhase.Active;
+            Role.Stop();
+        }
+
+        // A large snapshot takes long, so the wait lasts while its parts leave.
+        int before;
+        do
+        {
+            before = Volatile.Read(ref _sentParts);
+            await _ended.Task.WaitAsync(StopWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        while (!_ended.Task.IsCompleted && Volatile.Read(ref _sentParts) - before > 1);
+
+        if (isActive && !_stateLock.Locked(() => Role.IsSaved))
+        {
+            _process.Monitoring.Log.LastCommitFailed(Topic.Name);
+        }
+    }
+
+    /// <summary>Completes when every later run is sure to load the commits that have been asked for so far.</summary>
+    public Task WhenCommittedAsync(CancellationToken cancellationToken)
+    {
+        long requested = _stateLock.Locked(() => Store.Requested);
+        return _stateLock.WaitUntilAsync(Advanced, () => Store.Committed >= requested, cancellationToken);
+    }
+
+    /// <summary>Completes when a fence of this moment is safe.</summary>
+    public Task WhenSafeAsync(CancellationToken cancellationToken)
+    {
+        Fence fence = _stateLock.Locked(() => Role.Mark(Time.Moment));
+        return _stateLock.WaitUntilAsync(Advanced, () => Role.IsSafe(fence), cancellationToken);
+    }
+
+    /// <summary>Tells whether the lease covers this moment, and waits for a search if that is not known yet.</summary>
+    public async ValueTask<bool> IsStillActiveAsync(CancellationToken cancellationToken)
+    {
+        Moment now = Time.Moment;
+        bool isCovered = false;
+        await _stateLock.WaitUntilAsync(
+            Advanced, () => (isCovered = Role.Covers(Role.Mark(now).At)) || Role.IsOver || _ended.Task.IsCompleted, cancellationToken);
+        return isCovered;
+    }
+
+    /// <summary>A start without the state would lose sessions and queues without a word, so the operator has to ask for that.</summary>
+    public GatewayException Unusable(FormatException cause) => Unusable(Topic, cause);
+
+    /// <inheritdoc cref="Unusable(FormatException)"/>
+    public static GatewayException Unusable(Topic topic, FormatException cause) => new(
+        $"the gateway cannot use its state in the topic '{topic}'. {cause.Message} To start without it, "
+        + $"run `bft topic purge {topic}`, or give the gateway a key with another name.",
+        cause);
+
+    private async Task ThrowIfEndedAsync(CancellationToken cancellationToken)
+    {
+        if (cancellationToken.IsCancellationRequested)
+        {
+            return;
+        }
+
+        if (_running.IsFaulted)
+        {
+            await _running;
+        }
+
+        if (_displaced.Task.IsCompleted)
+        {
+            throw new RunEndedException(await _displaced.Task);
+        }
+    }
 
     /// <summary>Runs until the role has ended, or the token is cancelled.</summary>
-    /// <exception cref="GatewayException">The state is damaged or deleted, or the cluster was restored.</exception>
-    public async Task RunAsync(CancellationToken cancellationToken)
+    private async Task RunAsync(CancellationToken cancellationToken)
     {
         // The state has a publisher of its own, because its records must not wait for a turn among the clients' topics.
         // A stream that another process has used would mix the order of the runs, on which the reader relies.
         await using PublisherPool publisher = new(Client, _process.PublisherOptions with { ReuseStreams = false }, publishersMax: 1);
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         await using ITimer timer = Time.SetEvery(Timeout.InfiniteTimeSpan, Store.Wanted);
-        await using CancellationTokenRegistration restore = _process.Restored.Register(Store.Wanted.Set);
+        await using CancellationTokenRegistration restore = _restored.Register(Store.Wanted.Set);
         List<Task> calls = [];
         try
         {
@@ -120,58 +231,12 @@ internal sealed class StateTopic
         void Start(Func<CancellationToken, Task> call) => calls.Add(Task.Run(() => RetryAsync(call, over.Token), CancellationToken.None));
     }
 
-    /// <summary>Makes the last commit, and waits a while for it. The run must give its clients nothing more.</summary>
-    public async Task StopAsync()
-    {
-        bool isActive;
-        using (_stateLock.Enter())
-        {
-            isActive = Role.Phase == RunPhase.Active;
-            Role.Stop();
-        }
-
-        await _ended.Task.WaitAsync(StopWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (isActive && !_stateLock.Locked(() => Role.IsSaved))
-        {
-            _process.Monitoring.Log.LastCommitFailed(Topic.Name);
-        }
-    }
-
-    /// <summary>Completes when every later run is sure to load the commits that have been asked for so far.</summary>
-    public Task WhenCommittedAsync(CancellationToken cancellationToken)
-    {
-        long requested = _stateLock.Locked(() => Store.Requested);
-        return _stateLock.WaitUntilAsync(Advanced, () => Store.Committed >= requested, cancellationToken);
-    }
-
-    /// <summary>Completes when a fence of this moment is safe.</summary>
-    public Task WhenSafeAsync(CancellationToken cancellationToken)
-    {
-        Fence fence = _stateLock.Locked(() => Role.Mark(Time.Moment));
-        return _stateLock.WaitUntilAsync(Advanced, () => Role.IsSafe(fence), cancellationToken);
-    }
-
-    /// <summary>Tells whether the lease covers this moment, and waits for a search if that is not known yet.</summary>
-    public async ValueTask<bool> IsStillActiveAsync(CancellationToken cancellationToken)
-    {
-        Moment now = Time.Moment;
-        bool isCovered = false;
-        await _stateLock.WaitUntilAsync(
-            Advanced, () => (isCovered = Role.Covers(Role.Mark(now).At)) || Role.IsOver || _ended.Task.IsCompleted, cancellationToken);
-        return isCovered;
-    }
-
-    /// <summary>A start without the state would lose the queues without a word, so the operator has to ask for that.</summary>
-    public GatewayException Unusable(FormatException cause) => new(
-        $"the gateway cannot use its state in the topic '{Topic}'. {cause.Message} To start without exchanges and queues, "
-        + $"run `bft topic purge {Topic}`, or give the gateway a key with another name.",
-        cause);
-
     private async Task ThrowIfFailedAsync(List<Task> calls)
     {
-        if (_process.Restored.IsCancellationRequested)
+        if (_restored.IsCancellationRequested)
         {
-            throw new GatewayException(Restored);
+            // B5: the run's claim and records may be lost, so only a new run can go on.
+            throw new RunEndedException("the cluster was restored from backups") { IsRestore = true };
         }
 
         foreach (Task ended in calls.FindAll(call => call.IsCompleted))
@@ -185,9 +250,7 @@ internal sealed class StateTopic
     {
         using (_stateLock.Enter())
         {
-            TopicPolicy? policy = Client.Cluster.PolicyFor(Topic);
-            Store.BytesMax = BytesMaxOf(policy);
-            Role.SnapshotAgeMaxMs = (long?)policy?.RetainAge?.TotalMilliseconds / 4;
+            Store.BytesMax = BytesMaxOf(Client.Cluster.PolicyFor(Topic));
             RunEffects effects = Role.Advance(Time.Moment);
             phase = Role.Phase;
             timer.Change(Polling.PauseFor(TimeSpan.FromMilliseconds(Role.PauseMs), Time), Timeout.InfiniteTimeSpan);
@@ -294,7 +357,8 @@ internal sealed class StateTopic
 
     private async Task LoadAsync(CancellationToken cancellationToken)
     {
-        Dictionary<string, byte[]> values = await _reader.LoadAsync(_olderRunsOver.Task, cancellationToken);
+        StateHistory history = await _reader.LoadAsync(_olderRunsOver.Task, cancellationToken);
+        Dictionary<string, byte[]> values = LastRun.Continue(_process.LastRun, history);
         Tell(_ => Store.Restore(values));
         _loaded.SetResult();
     }
@@ -308,9 +372,10 @@ internal sealed class StateTopic
             foreach (byte[] part in record.Head.Encode(record.Values, Math.Min(PartBytesMax, Client.Cluster.Limits.MessageBytesMax / 2)))
             {
                 // B5: a record builds on those that the restore has lost.
-                _process.Restored.ThrowIfCancellationRequested();
+                _restored.ThrowIfCancellationRequested();
                 certified.Add((await publisher.EnqueueAsync(
                     Topic, new(part) { Subject = StateReader.Subject }, cancellationToken)).Certified);
+                Interlocked.Increment(ref _sentParts);
             }
 
             await Task.WhenAll(certified).WaitAsync(cancellationToken);
@@ -337,9 +402,5 @@ internal sealed class StateTopic
         }
     }
 
-    private void Report(Exception error)
-    {
-        OnFailed(error);
-        _process.Monitoring.OnStateTopicFailed(Topic, error.Message);
-    }
+    private void Report(Exception error) => _process.Monitoring.OnStateTopicFailed(Topic, error.Message);
 }

@@ -8,31 +8,26 @@ namespace Bft.Gateway;
 internal static class StateTopicRules
 {
     /// <summary>Returns sentences that say why it cannot, or null if it can.</summary>
-    /// <param name="client">Has the key.</param>
-    /// <param name="feature">What needs the topic, as the subject of a sentence.</param>
-    public static string? WhyUnusable(BftClient client, string feature)
+    public static string? WhyUnusable(BftClient client, Limits limits)
     {
         ClusterFile cluster = client.Cluster;
         string? name = cluster.NameOf(client.Identity);
         if (name is null || Topic.WhyIllegal(BuiltInTopics.GatewayStatus + name) is not null)
         {
-            return $"{feature} needs a key with a name that can be part of a topic's. List the key under clients in cluster.yaml.";
+            return "A gateway needs a key with a name that can be part of a topic's. List the key under clients in cluster.yaml.";
         }
 
         Topic topic = StateTopic.TopicOf(client, BuiltInTopics.Gateway);
-        return cluster.MayPublish(topic, client.Identity) && cluster.MayRead(topic, client.Identity) ? null
-            : $"{feature} keeps its state in the topic '{topic}', which this key may not publish in and read. "
-            + (cluster.Directory.IsUsed
-                ? $"An entry overrules its usual rights; `bft topic show {topic}` prints that."
-                : $"Add these lines under topics in every cluster.yaml:\n"
-                + $"  \"{topic}\": {{publish: [\"{name}\"], read: [\"{name}\"], retainBytes: 256MB}}\n"
-                + $"  \"{BuiltInTopics.GatewayStatus}{name}\": {{publish: [\"{name}\"], read: [\"*\"], retainBytes: 4MB}}");
-    }
+        if (!cluster.MayPublish(topic, client.Identity) || !cluster.MayRead(topic, client.Identity))
+        {
+            return $"A gateway keeps its state in the topic '{topic}', but that topic's entry does not let this key "
+                + $"publish and read. Add {name} to both of its lists.";
+        }
 
-    /// <summary>Returns the end of a sentence that says how the state could be lost, or null.</summary>
-    public static string? WhyAtRisk(TopicPolicy policy) =>
-        policy.RetainAge is not null ? "retainAge deletes it if the gateway is stopped for that long"
-        : policy.RetainBytes is null ? "it grows for ever without retainBytes"
-        : policy.Publishers.Count > 1 ? "other keys may fill it, so that retention deletes the state"
-        : null;
+        long gigabytes = (StateTopic.TopicBytesPerStateByte * limits.StateBytes / 1_000_000_000) + 1;
+        return limits.StateBytes <= StateTopic.BytesMaxOf(cluster.PolicyFor(topic))
+            ? null
+            : FormattableString.Invariant(
+                $"These limits need more room in the topic '{topic}'. Give it a retention of {gigabytes}GB, or lower them.");
+    }
 }

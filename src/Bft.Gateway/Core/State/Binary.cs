@@ -12,9 +12,12 @@ internal static class Binary
     }
 
     /// <exception cref="FormatException">The bytes are damaged.</exception>
-    public static T Read<T>(byte[] bytes, Func<BinaryReader, T> read)
+    public static T Read<T>(byte[] bytes, Func<BinaryReader, T> read) => Read(new MemoryStream(bytes, writable: false), read);
+
+    /// <exception cref="FormatException">The bytes are damaged.</exception>
+    public static T Read<T>(Stream bytes, Func<BinaryReader, T> read)
     {
-        using BinaryReader reader = new(new MemoryStream(bytes, writable: false));
+        using BinaryReader reader = new(bytes);
         try
         {
             return read(reader);

@@ -13,7 +13,7 @@ internal interface ISaved
     void Save();
 }
 
-/// <summary>Keeps what the protocols save, in a file or in the gateway's own topic. Callers must hold the state's lock.</summary>
+/// <summary>Counts the commits of what the protocols save, and tells those who wait. Callers must hold the state's lock.</summary>
 /// <remarks>
 /// Changes are saved in commits, which are numbered from 1. Each holds all changes up to one moment, and a crash leaves all
 /// of it or none. So the positions in the topics always fit the sessions and queues, and reading on from there loses nothing.
@@ -44,14 +44,8 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
     /// <summary>Is set when there is work for the loop that commits.</summary>
     public Signal Wanted { get; } = new();
 
-    /// <summary>Why the last commit failed, or null if it succeeded. Any thread may read it.</summary>
-    public virtual string? Failure => null;
-
     /// <summary>Whether further sessions, filters, wills and cursors fit.</summary>
-    public virtual bool HasRoom => true;
-
-    /// <summary>Whether the start has found any value for <see cref="Load"/>.</summary>
-    public bool HasLoaded => _loaded?.Count > 0;
+    public abstract bool HasRoom { get; }
 
     /// <summary>
     /// Passes each saved value of a kind with its key to a function. One that is refused with an exception is deleted.
@@ -142,7 +136,10 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
     public void Close(string reason)
     {
         _end ??= new IOException(reason);
-        FailUpTo(long.MaxValue, _end);
+        while (_waiting.TryDequeue(out var next))
+        {
+            next.Done.SetException(_end);
+        }
     }
 
     protected abstract void PutJson(string name, object? value);
@@ -178,13 +175,5 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
         _hasChanges = false;
         _noticedAtMs = null;
         return ++_taken;
-    }
-
-    protected void FailUpTo(long commit, IOException error)
-    {
-        while (_waiting.TryPeek(out var next) && next.Commit <= commit)
-        {
-            _waiting.Dequeue().Done.SetException(error);
-        }
     }
 }

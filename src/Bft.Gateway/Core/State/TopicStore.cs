@@ -9,7 +9,7 @@ namespace Bft.Gateway;
 /// <remarks>A key of AMQP begins with its virtual host's topic and a zero. A key with a JSON value begins with the zero.</remarks>
 internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore(stateLock, log)
 {
-    private const string JsonPrefix = "\0";
+    public const string JsonPrefix = "\0";
 
     private readonly Dictionary<string, StrongBox<long>> _bytesByTopic = new(StringComparer.Ordinal); // bound: the virtual hosts
     private Dictionary<string, byte[]?> _unsaved = new(StringComparer.Ordinal); // bound: the saved keys, and the present ones
@@ -21,7 +21,7 @@ internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore
     /// <summary>About the size of a snapshot.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>How large the state may be, which the retention of the topic decides.</summary>
+    /// <summary>How large the state may be, which the policy of the topic decides.</summary>
     public long BytesMax { get; set; } = long.MaxValue / 4;
 
     /// <summary>The most that growing values will add to <see cref="Bytes"/> at the next commit. Their owners raise it.</summary>
@@ -30,12 +30,11 @@ internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore
     /// <summary>The part of <see cref="Bytes"/> that belongs to MQTT and HTTP clients.</summary>
     public long JsonBytes => BytesUnder("").Value;
 
-    /// <summary>The names of the values that belong to them.</summary>
-    public IEnumerable<string> JsonNames =>
-        Values.Keys.Where(key => key.StartsWith(JsonPrefix, StringComparison.Ordinal)).Select(key => key[JsonPrefix.Length..]);
-
     /// <summary>MQTT and HTTP clients leave half of the room to the queues.</summary>
     public override bool HasRoom => JsonBytes + _unsavedJsonBytes < BytesMax / 2 && Bytes < BytesMax;
+
+    /// <summary>Tells whether a value belongs to MQTT and HTTP clients.</summary>
+    public static bool IsJson(string key) => key.StartsWith(JsonPrefix, StringComparison.Ordinal);
 
     /// <summary>Takes the saved values, before the first commit.</summary>
     public void Restore(Dictionary<string, byte[]> values)
@@ -46,24 +45,8 @@ internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore
             Count(key, BytesOf(key, value));
         }
 
-        OnLoaded(values.Where(pair => pair.Key.StartsWith(JsonPrefix, StringComparison.Ordinal))
+        OnLoaded(values.Where(pair => IsJson(pair.Key))
             .Select(pair => KeyValuePair.Create(pair.Key[JsonPrefix.Length..], (ReadOnlyMemory<byte>)pair.Value)));
-    }
-
-    /// <summary>Takes the values of a <see cref="FileStore"/> as if the start had found them here, and no other JSON values.</summary>
-    public void Replace(Dictionary<string, ReadOnlyMemory<byte>> values)
-    {
-        foreach (string name in JsonNames)
-        {
-            Put(JsonPrefix + name, null);
-        }
-
-        foreach ((string name, ReadOnlyMemory<byte> json) in values)
-        {
-            Put(JsonPrefix + name, json.ToArray());
-        }
-
-        OnLoaded(values);
     }
 
     /// <summary>Returns the running count of <see cref="Bytes"/> for the keys that begin with a topic and a zero.</summary>

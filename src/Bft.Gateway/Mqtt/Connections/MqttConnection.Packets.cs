@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Bft.Client;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
 
@@ -18,6 +19,9 @@ internal sealed partial class MqttConnection
     private int _unacknowledged;
     private long _settleAgainAt;
     private long _learnAgainAt;
+
+    private PublishPipeline<Ack> Pipeline =>
+        _pipeline ??= new(_hub, _client.Predecessor, OnPublished, OnFailed, _room, _publishing.Token);
 
     private MqttConnAckPacket ConnAck() => new()
     {
@@ -58,10 +62,7 @@ internal sealed partial class MqttConnection
         await _broker.TakeOverAsync(_clientId, _client.User).WaitAsync(2 * GoodbyeTimeout, silence.Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         (answer.IsSessionPresent, Task saved) = _broker.Connect(_client, _clientId, connect.CleanSession, expiry, window, will);
-
-        // A client without a durable session is served even while the disk fails, and only a crash would lose its will.
-        await saved.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await SavedAsync(expiry > 0 ? saved : Task.CompletedTask, Reason.ServerUnavailable);
+        await SavedAsync(saved, Reason.ServerUnavailable);
         answer.AssignedClientIdentifier = connect.ClientId.Length == 0 ? _clientId : null;
         _silenceMax = connect.KeepAlivePeriod == 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromSeconds(1.5 * connect.KeepAlivePeriod);
         _writer.PacketBytesMax = connect.MaximumPacketSize > 0 ? connect.MaximumPacketSize : long.MaxValue;
@@ -74,8 +75,10 @@ internal sealed partial class MqttConnection
         switch (packet)
         {
             case MqttPublishPacket publish:
-                await LearnPublishRightAsync(publish.Topic);
-                OnPublish(publish);
+                await OnPublishAsync(publish);
+                break;
+            case MqttPubRelPacket release:
+                OnRelease(release.PacketIdentifier);
                 break;
             case MqttSubscribePacket subscribe:
                 await OnSubscribeAsync(subscribe);
@@ -86,7 +89,8 @@ internal sealed partial class MqttConnection
             case MqttDisconnectPacket disconnect:
                 uint? expiry = _codec.Has(MqttPropertyId.SessionExpiryInterval) ? disconnect.SessionExpiryInterval : null;
                 bool keepsWill = disconnect.ReasonCode != MqttDisconnectReasonCode.NormalDisconnection;
-                await _broker.DisconnectAsync(_client, expiry, keepsWill).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await _broker.DisconnectAsync(_client, expiry, keepsWill).WaitAsync(GoodbyeTimeout)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 break;
             case MqttPacketWithIdentifier acknowledgement:
                 _broker.Acknowledge(_client, acknowledgement);
@@ -183,56 +187,101 @@ internal sealed partial class MqttConnection
         }
     }
 
-    private static async Task SavedAsync(Task saved, Reason otherwise)
+    /// <summary>Without a quorum, the connection must not wait for ever, because it reads nothing meanwhile.</summary>
+    private async Task SavedAsync(Task saved, Reason otherwise)
     {
         try
         {
-            await saved;
+            await saved.WaitAsync(Transport.StallTimeout, _reading.Token);
         }
-        catch (IOException error)
+        catch (TimeoutException)
+        {
+            throw new MqttRefusal(otherwise, "The session's state cannot be saved or read, because too few witnesses answer.");
+        }
+        catch (Exception error) when (error is IOException or BftException)
         {
             throw new MqttRefusal(otherwise, error.Message);
         }
     }
 
+    private async ValueTask OnPublishAsync(MqttPublishPacket publish)
+    {
+        await LearnPublishRightAsync(publish.Topic);
+        ResolveName(publish);
+        if (publish is { Dup: true, QualityOfServiceLevel: MqttQualityOfServiceLevel.ExactlyOnce })
+        {
+            await SavedAsync(_broker.LearnOfRepeatAsync(_client, publish.PacketIdentifier, publish.Topic), Reason.UnspecifiedError);
+        }
+
+        OnPublish(publish);
+    }
+
     private void OnPublish(MqttPublishPacket publish)
     {
-        ResolveName(publish);
         (ushort id, int qos) = (publish.PacketIdentifier, (int)publish.QualityOfServiceLevel);
-        if (_broker.BeforePublish(_client, id, publish.Topic) is not var (origin, known, unreleased, wills))
+        if (_broker.BeforePublish(_client, id, qos, publish.Topic) is not { } arrival)
         {
             return;
         }
 
-        Task? original = qos == 2 ? known : null;
-        int open = unreleased + (qos == 1 ? Interlocked.Increment(ref _unacknowledged) : _unacknowledged + (original is null ? 1 : 0));
-        if (_codec.IsV5 && qos > 0 && open > Limits.InFlight)
+        int open = qos == 1 ? Interlocked.Increment(ref _unacknowledged) : _unacknowledged + (arrival.Original is null ? 1 : 0);
+        if (_codec.IsV5 && qos > 0 && arrival.Unreleased + open > Limits.InFlight)
         {
             throw new MqttRefusal(
                 Reason.ReceiveMaximumExceeded, $"The client has more than {Limits.InFlight} messages in flight.");
         }
 
-        _pipeline ??= new(_hub, _client.Predecessor, OnPublished, OnFailed, _room, _publishing.Token);
         try
         {
-            Publication? publication = original is null ? _broker.Messages.ToPublication(publish, _client.User, origin) : null;
-            Task prepared = publication is null ? Task.CompletedTask : Prepare(publication);
-            prepared = wills.IsCompleted ? prepared : Task.WhenAll(prepared, wills);
-            TaskCompletionSource<Task>? outcome = qos == 2 && publication is not null ? new() : null;
-            MqttSession? session = outcome is null ? null : _broker.AddUnreleased(_client, id, original = outcome.Task.Unwrap());
-            _pipeline.Add(new(new Ack(id, qos, Session: session), publication) { Prepared = prepared, Original = original, Outcome = outcome });
+            Pipeline.Add(arrival.Original is { } original ? new(new Ack(id, qos), null) { Original = original } : ItemOf(publish, arrival));
         }
         catch (MqttRefusal refusal) when (_codec.IsV5 && qos > 0)
         {
             // Only these clients can be told in an acknowledgement. The others lose their connection.
             _hub.Monitoring.OnRefused(Name, refusal.Message);
-            _pipeline.Add(new(new Ack(id, qos, refusal.Reason, _wantsProblemText ? TextOf(refusal) : null), null));
+            Pipeline.Add(new(new Ack(id, qos, refusal.Reason, _wantsProblemText ? TextOf(refusal) : null), null));
         }
         catch (MqttRefusal refusal) when (_client.IsBridge)
         {
-            // A bridge would send it again on every connection, and the messages of all its clients would wait behind it.
+            // A bridge keeps what is not acknowledged. If it lost its connection, all its messages would wait behind this one.
             _hub.Monitoring.OnBridgeRefused(Name, refusal.Message);
-            _pipeline.Add(new(new Ack(id, qos), null));
+        }
+    }
+
+    private PublishPipeline<Ack>.Item ItemOf(MqttPublishPacket publish, Arrival arrival)
+    {
+        Ack ack = new(publish.PacketIdentifier, (int)publish.QualityOfServiceLevel);
+        DeliveryQueue queue = arrival.Session.Queue;
+        byte[]? header = queue.IsSaved ? arrival.Mark?.Encode(queue.Origin) : null;
+        if (_broker.Messages.ToPublication(publish, _client.User, arrival.Origin, header) is not { } publication)
+        {
+            return new(ack, null);
+        }
+
+        Task prepared = Prepare(publication);
+        prepared = arrival.Wills.IsCompleted ? prepared : Task.WhenAll(prepared, arrival.Wills);
+        if (arrival.Mark is not { } mark)
+        {
+            return new(ack, publication) { Prepared = prepared };
+        }
+
+        TaskCompletionSource<Task> outcome = new();
+        Task certified = outcome.Task.Unwrap();
+        _broker.AddUnreleased(arrival.Session, mark, certified);
+        return new(ack with { Session = arrival.Session }, publication) { Prepared = prepared, Original = certified, Outcome = outcome };
+    }
+
+    /// <summary>An answer that waits for a commit takes a place in the pipeline, so that the next packets are read meanwhile.</summary>
+    private void OnRelease(ushort id)
+    {
+        Task saved = _broker.ReleaseAsync(_client, id);
+        if (saved.IsCompletedSuccessfully)
+        {
+            _writer.Send(new MqttPubCompPacket { PacketIdentifier = id });
+        }
+        else
+        {
+            Pipeline.Add(new(new Ack(id, Qos: 2, IsRelease: true), null) { Original = saved });
         }
     }
 
@@ -274,7 +323,11 @@ internal sealed partial class MqttConnection
     private void OnPublished(Ack ack)
     {
         Volatile.Write(ref _settleAgainAt, 0);
-        if (ack.Qos == 1)
+        if (ack.IsRelease)
+        {
+            _writer.Send(new MqttPubCompPacket { PacketIdentifier = ack.PacketId });
+        }
+        else if (ack.Qos == 1)
         {
             Interlocked.Decrement(ref _unacknowledged);
             _writer.Send(new MqttPubAckPacket { PacketIdentifier = ack.PacketId, ReasonCode = (MqttPubAckReasonCode)ack.Reason, ReasonString = ack.Text });
@@ -298,5 +351,5 @@ internal sealed partial class MqttConnection
     private void OnFailed(Exception error) => End(new MqttRefusal(Reason.UnspecifiedError, error.Message));
 
     private readonly record struct Ack(
-        ushort PacketId, int Qos, Reason Reason = default, string? Text = null, MqttSession? Session = null);
+        ushort PacketId, int Qos, Reason Reason = default, string? Text = null, MqttSession? Session = null, bool IsRelease = false);
 }

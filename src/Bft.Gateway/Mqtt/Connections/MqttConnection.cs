@@ -205,7 +205,7 @@ internal sealed partial class MqttConnection : IDisposable
                 Expect(Timeout.InfiniteTimeSpan);
                 while (!_client.IsEnded && _codec.TryRead(ref buffer) is { } packet)
                 {
-                    while (!_writer.HasRoom || (packet is MqttPublishPacket && _pipeline?.HasRoom == false))
+                    while (!_writer.HasRoom || (packet is MqttPublishPacket or MqttPubRelPacket && _pipeline?.HasRoom == false))
                     {
                         Expect(_writer.HasRoom ? Timeout.InfiniteTimeSpan : _silenceMax);
                         await _room.WaitAsync(silence.Token);

@@ -1,8 +1,23 @@
+using System.Text;
 using Bft.Protocol.Receiving;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
 
 namespace Bft.Gateway;
+
+/// <summary>What a session knows when a PUBLISH arrives.</summary>
+/// <param name="Session">The session.</param>
+/// <param name="Unreleased">How many of its messages at QoS 2 are not released.</param>
+/// <param name="Original">The wait for the message that this one repeats.</param>
+/// <param name="Wills">The wait for the wills that must come first.</param>
+internal readonly record struct Arrival(MqttSession Session, int Unreleased, Task? Original, Task Wills)
+{
+    /// <summary>The mark for No Local.</summary>
+    public byte[]? Origin { get; init; }
+
+    /// <summary>Is set for a new message at QoS 2.</summary>
+    public PacketMark? Mark { get; init; }
+}
 
 /// <summary>
 /// Owns all MQTT sessions with their subscriptions, groups and wills. Connections reach them through it. Thread-safe.
@@ -13,6 +28,8 @@ internal sealed class Broker
 
     private readonly Dictionary<string, MqttSession> _sessions; // bound: the limit on sessions
     private readonly HashSet<MqttSession> _expiring; // bound: the sessions
+    private readonly Dictionary<string, MqttSession> _durable = new(StringComparer.Ordinal); // by origin; bound: the sessions
+    private readonly EarlierMessages _earlier;
     private readonly Router _router;
     private readonly Subscriptions _subscriptions;
     private readonly Wills _wills;
@@ -25,6 +42,12 @@ internal sealed class Broker
         (_wills, _subscriptions) = (new Wills(hub, Messages), new Subscriptions(_router, _due.Set));
         _sessions = new SavedSessions(_router, _subscriptions).Load();
         _expiring = [.. _sessions.Values.Where(session => session.ExpirySeconds != uint.MaxValue)];
+        _earlier = new EarlierMessages(hub);
+        foreach (MqttSession session in _sessions.Values)
+        {
+            _durable[KeyOf(session.Queue.Origin)] = session;
+        }
+
         Regroup();
         _wills.Load(_sessions.ContainsKey);
         hub.Monitoring.Gauge("bft_gateway_sessions", () => _sessions.Count, "MQTT sessions, connected or not.");
@@ -33,6 +56,7 @@ internal sealed class Broker
             "bft_gateway_queued_bytes", () => _router.QueuedBytes, "The memory of the messages that wait for MQTT sessions.");
         hub.OnRead += (feed, entry) => Messages.ReportLosses(feed, entry, hasSubscribers: _subscriptions.Count > 0);
         hub.OnRead += _router.Route;
+        hub.OnRead += (_, entry) => ReadMark(entry);
         hub.OnGap += _router.OnGap;
         hub.OnPurged += OnPurged;
         hub.Access.Changed += OnUsersChanged;
@@ -87,18 +111,6 @@ internal sealed class Broker
     /// <summary>Completes when the wills that are due have been published.</summary>
     public Task WhenWillsSentAsync() => Hub.StateLock.Locked(() => _wills.Sent);
 
-    /// <summary>Saves which wills and QoS 2 messages the journals hold. Call it when the publishers are closed.</summary>
-    public async Task SaveUnfinishedAsync(TimeSpan timeout)
-    {
-        MqttSession[] sessions = Hub.StateLock.Locked(() => _sessions.Values.Where(one => one.Unreleased.Count > 0).ToArray());
-        Task ended = Hub.StateLock.Locked(() => Task.WhenAll([_wills.Sent, .. sessions.SelectMany(one => one.Unreleased.Values)]));
-        await ended.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        using (Hub.StateLock.Enter())
-        {
-            Array.ForEach(sessions, session => session.OnChanged());
-        }
-    }
-
     /// <summary>Lets a client's earlier connection read what it has received, and end. Call it before <see cref="Connect"/>.</summary>
     public Task TakeOverAsync(string clientId, User user) => Hub.StateLock.Locked(() =>
     {
@@ -107,7 +119,7 @@ internal sealed class Broker
         return old?.Ended.Task ?? Task.CompletedTask;
     });
 
-    /// <summary>Gives a connection its session. The task completes when the disk agrees with the answer.</summary>
+    /// <summary>Gives a connection its session. The task completes when the saved state agrees with the answer.</summary>
     /// <exception cref="MqttRefusal">The session belongs to another user, or there are too many.</exception>
     public (bool IsPresent, Task Saved) Connect(
         Attachment client, string clientId, bool isClean, uint expiry, int window, Will? will)
@@ -144,8 +156,12 @@ internal sealed class Broker
             }
 
             MqttSession session = client.Session = _sessions[clientId] = isPresent ? old! : new(_router, clientId, user, isDurable: expiry > 0);
-            bool isUnchanged = isPresent ? session.ExpirySeconds == expiry && session.Unreleased.Count == 0
-                : old?.Queue.IsSaved != true && expiry == 0;
+            if (session.Queue.IsSaved)
+            {
+                _durable[KeyOf(session.Queue.Origin)] = session;
+            }
+
+            bool isUnchanged = isPresent ? session.ExpirySeconds == expiry : old?.Queue.IsSaved != true && expiry == 0;
             isUnchanged &= !_wills.Cancel(clientId) && will is null;
             _expiring.Remove(session);
             (session.ExpirySeconds, client.Predecessor) = (expiry, _wills.Predecessor(clientId));
@@ -160,7 +176,7 @@ internal sealed class Broker
         }
     }
 
-    /// <summary>Sends an answer that has waited for the disk, and lets messages follow it.</summary>
+    /// <summary>Sends an answer that has waited for a commit, and lets messages follow it.</summary>
     public void Resume(Attachment client, MqttPacket answer)
     {
         using (Hub.StateLock.Enter())
@@ -190,7 +206,7 @@ internal sealed class Broker
     public Task SaveAsync(Attachment client) =>
         Hub.StateLock.Locked(() => client.Session is { Queue.IsSaved: true } ? Hub.State.SaveAsync() : Task.CompletedTask);
 
-    /// <summary>Applies an acknowledgement or a release, and answers it.</summary>
+    /// <summary>Applies an acknowledgement, and answers it.</summary>
     public void Acknowledge(Attachment client, MqttPacketWithIdentifier packet)
     {
         using (Hub.StateLock.Enter())
@@ -202,41 +218,64 @@ internal sealed class Broker
         }
     }
 
-    /// <summary>
-    /// Returns the mark for No Local, the wait of the unreleased message with this identifier, how many are
-    /// unreleased, and the wait for the wills that must come first.
-    /// </summary>
-    public (byte[]? Origin, Task? Original, int Unreleased, Task Wills)? BeforePublish(
-        Attachment client, ushort packetId, string name)
+    /// <summary>Frees a packet identifier. G10: the client may learn of that only when the task has completed.</summary>
+    public Task ReleaseAsync(Attachment client, ushort packetId)
     {
         using (Hub.StateLock.Enter())
         {
-            return client.Session is not { } session ? null : (
-                client.IsBridge || session.NoLocalFilters > 0 ? session.Queue.Origin : null,
-                session.Unreleased.GetValueOrDefault(packetId) is { IsFaulted: false, IsCanceled: false } known ? known : null,
-                session.Unreleased.Count,
-                _wills.DueFor(name));
+            MqttSession session = client.Session ?? throw new OperationCanceledException();
+            if (!session.Unreleased.TryRelease(packetId))
+            {
+                throw new MqttRefusal(Reason.ProtocolError, "The client sent PUBREL before it got PUBREC.");
+            }
+
+            session.OnChanged();
+            return SaveAsync(client);
         }
     }
 
-    /// <summary>Notes a message at QoS 2, and returns its session, which must be saved when the message is certified.</summary>
-    public MqttSession? AddUnreleased(Attachment client, ushort packetId, Task certified)
+    /// <summary>Completes when it is known whether an earlier run has published a packet that the client repeats.</summary>
+    public Task LearnOfRepeatAsync(Attachment client, ushort packetId, string name) => Hub.StateLock.Locked(() =>
+        client.Session is { Unreleased: { MayLackEarlier: true } ids } && ids.Find(packetId) is null
+            && Hub.Names.Resolve(name) is var (topic, _) && client.User.MayPublish(topic) && Hub.Writer.MayPublish(topic)
+            ? _earlier.WhenReadAsync(topic)
+            : Task.CompletedTask);
+
+    /// <summary>Returns null if the connection has ended.</summary>
+    public Arrival? BeforePublish(Attachment client, ushort packetId, int qos, string name)
     {
         using (Hub.StateLock.Enter())
         {
-            client.Session?.Unreleased[packetId] = certified;
-            return client.Session;
+            if (client.Session is not { } session)
+            {
+                return null;
+            }
+
+            // G10: a run that is replaced may know an identifier which the client has released at the newer one.
+            Task? original = qos == 2 && session.Unreleased.Find(packetId) is { } known ? Task.WhenAll(known, SaveAsync(client)) : null;
+            return new Arrival(session, session.Unreleased.Count, original, _wills.DueFor(name))
+            {
+                Origin = client.IsBridge || session.NoLocalFilters > 0 ? session.Queue.Origin : null,
+                Mark = qos == 2 && original is null ? session.Unreleased.NextMark(packetId) : null,
+            };
         }
     }
 
+    /// <summary>Notes a new message at QoS 2.</summary>
+    public void AddUnreleased(MqttSession session, PacketMark mark, Task certified)
+    {
+        using (Hub.StateLock.Enter())
+        {
+            session.Unreleased.Add(mark, certified);
+        }
+    }
+
+    /// <summary>Saves the identifier soon, because the next run finds no mark in a topic that the key may not read.</summary>
     public void OnCertified(MqttSession session)
     {
         using (Hub.StateLock.Enter())
         {
-            if (session.Client is null)
-            {
-                session.OnChanged();
-            }
+            session.OnChanged();
         }
     }
 
@@ -262,14 +301,14 @@ internal sealed class Broker
 
             if (messages.Count == 0 && session.IsLost)
             {
-                End(client, new MqttRefusal(Reason.UnspecifiedError, "Messages were deleted before this session had read them, so it has ended."));
+                End(client, new MqttRefusal(Reason.UnspecifiedError, "Messages were deleted or lost before this session had read them, so it has ended."));
             }
         }
     }
 
     /// <summary>
     /// Applies a DISCONNECT packet, which may change the expiry. The task completes when its will is gone from the
-    /// disk.
+    /// saved state.
     /// </summary>
     public Task DisconnectAsync(Attachment client, uint? expiry, bool keepsWill) => Hub.StateLock.Locked(() =>
     {
@@ -324,18 +363,21 @@ internal sealed class Broker
             case MqttPubRecPacket { ReasonCode: < MqttPubRecReasonCode.UnspecifiedError }:
                 bool isKnown = session.OnAcknowledged(id, isComplete: false);
                 return new MqttPubRelPacket { PacketIdentifier = id, ReasonCode = isKnown ? default : MqttPubRelReasonCode.PacketIdentifierNotFound };
-            case MqttPubRelPacket:
-                // An identifier from before a crash may be unknown, but its message was certified before the PUBREC.
-                if (session.Unreleased.GetValueOrDefault(id) is { IsCompletedSuccessfully: false })
-                {
-                    throw new MqttRefusal(Reason.ProtocolError, "The client sent PUBREL before it got PUBREC.");
-                }
-
-                session.Unreleased.Remove(id);
-                return new MqttPubCompPacket { PacketIdentifier = id };
             default:
                 session.OnAcknowledged(id, isComplete: true);
                 return null;
+        }
+    }
+
+    private static string KeyOf(ReadOnlySpan<byte> origin) => Encoding.Latin1.GetString(origin);
+
+    private void ReadMark(Entry entry)
+    {
+        if (PacketMark.TryParse(entry.Header(PacketMark.Header).Span, out ReadOnlySpan<byte> origin) is { } mark
+            && _durable.TryGetValue(KeyOf(origin), out MqttSession? session) && Hub.IsOwn(entry.Publisher)
+            && session.Unreleased.OnRead(mark))
+        {
+            session.OnChanged();
         }
     }
 
@@ -402,6 +444,7 @@ internal sealed class Broker
         }
 
         _sessions.Remove(session.ClientId);
+        _durable.Remove(KeyOf(session.Queue.Origin));
         _expiring.Remove(session);
         Array.ForEach([.. session.Filters.Keys], filter => _subscriptions.Unsubscribe(session, filter));
         session.Remove();

@@ -277,7 +277,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         }
     }
 
-    /// <summary>Gives up all that it holds, in memory and on disk.</summary>
+    /// <summary>Gives up all that it holds, in memory and in the state.</summary>
     public void Clear()
     {
         Array.ForEach(Backlogs, backlog => backlog.Remove());

@@ -22,6 +22,7 @@ internal sealed class MqttSession : ISaved
     public MqttSession(Router router, string clientId, User user, bool isDurable, byte[]? origin = null)
     {
         (ClientId, User) = (clientId, user);
+        Unreleased = new UnreleasedIds(router.Hub.OwnTopic?.Role.Id ?? default);
         Queue = new DeliveryQueue(router, $"{Kind}/{clientId}", Wake)
         {
             IsSaved = isDurable,
@@ -48,8 +49,7 @@ internal sealed class MqttSession : ISaved
 
     public Dictionary<string, SharedGroup> Groups { get; } = new(StringComparer.Ordinal); // bound: the filters
 
-    /// <summary>The client's QoS 2 messages that it has not released, each with the wait for its certificate.</summary>
-    public Dictionary<ushort, Task> Unreleased { get; } = []; // bound: the packet identifiers
+    public UnreleasedIds Unreleased { get; }
 
     public Attachment? Client { get; private set; }
 
@@ -184,19 +184,9 @@ internal sealed class MqttSession : ISaved
         return true;
     }
 
-    /// <remarks>
-    /// A connected client may reuse an identifier at once. If it were saved, a crash would make its new message a
-    /// repeat.
-    /// </remarks>
-    public void Save() => State.Put(Kind, ClientId, new Saved(
-        User.Name, User.Read, ExpirySeconds, OfflineSince, Queue.Origin,
-        UnreleasedWhere(certified => certified.IsCompletedSuccessfully))
-    {
-        InJournal = UnreleasedWhere(certified => !certified.IsCompletedSuccessfully && Queue.Router.Hub.Unfinished.IsKept(certified)),
-    });
-
-    private ushort[] UnreleasedWhere(Func<Task, bool> isWanted) =>
-        Client is null ? [.. Unreleased.Where(message => isWanted(message.Value)).Select(message => message.Key)] : [];
+    public void Save() => State.Put(
+        Kind, ClientId,
+        new Saved(User.Name, User.Read, ExpirySeconds, OfflineSince, Queue.Origin, Unreleased.Certified) { Released = Unreleased.Released });
 
     private void Release(Outgoing sent)
     {
@@ -207,7 +197,7 @@ internal sealed class MqttSession : ISaved
     internal sealed record Saved(
         string User, IReadOnlyList<string> Read, uint ExpirySeconds, DateTimeOffset? OfflineSince, byte[] Origin, ushort[] Unreleased)
     {
-        /// <summary>The unreleased messages that are not certified yet, and that a publisher's journal holds.</summary>
-        public ushort[]? InJournal { get; init; }
+        /// <inheritdoc cref="UnreleasedIds.Released"/>
+        public PacketNumber Released { get; init; }
     }
 }

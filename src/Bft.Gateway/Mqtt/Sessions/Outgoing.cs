@@ -89,7 +89,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
         Unsave();
     }
 
-    /// <summary>Takes the message off the disk at once, even if it is in flight.</summary>
+    /// <summary>Takes the message out of the state at once, even if it is in flight.</summary>
     public void OnPurged()
     {
         entry.IsPurged = true;
@@ -118,7 +118,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     {
         if (!_isSaved && entry.SavedHolders++ == 0)
         {
-            Message message = entry.Message;
+            Message message = entry.SavedMessage;
             Hub.State.Put(MessageKind, KeyOf(entry.SavedAs = Hub.NextNumber()), new SavedMessage(
                 entry.Topic.Name, entry.Publisher.ToString(), message.Subject, message.ContentType, message.Headers
                     ?? [], message.Payload, entry.Counter));

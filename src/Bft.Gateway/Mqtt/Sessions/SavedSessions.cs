@@ -5,7 +5,7 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
-/// <summary>Restores the MQTT sessions with their filters, groups and queues, from either version of the saved state.</summary>
+/// <summary>Restores the MQTT sessions with their filters, groups and queues.</summary>
 internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
 {
     private readonly Hub _hub = router.Hub;
@@ -18,8 +18,7 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
         {
             MqttSession session = Add(
                 clientId, new User(saved.User, [], saved.Read), saved.ExpirySeconds, saved.OfflineSince, saved.Origin);
-            Array.ForEach(saved.Unreleased, id => session.Unreleased[id] = Task.CompletedTask);
-            Array.ForEach(saved.InJournal ?? [], id => session.Unreleased[id] = _hub.Unfinished.Certified);
+            session.Unreleased.Restore(saved.Unreleased, saved.Released);
         });
         _hub.State.Load<Filter>(Subscriptions.Kind, (key, filter) => subscriptions.Add(
             _sessions.GetValueOrDefault(key.Split('\0')[0]) ?? throw new FormatException("Its session is lost."), filter));
@@ -27,7 +26,6 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
             .ToDictionary(queue => queue.Key, StringComparer.Ordinal);
         LoadDeliveries();
         LoadPositions();
-        Migrate();
         return _sessions;
     }
 
@@ -63,7 +61,8 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
         _hub.State.Load<Outgoing.SavedMessage>(Outgoing.MessageKind, (key, saved) =>
         {
             Message message = new(saved.Payload) { Subject = saved.Subject, ContentType = saved.ContentType, Headers = saved.Headers };
-            Entry entry = Entry.Restore(new Topic(saved.Topic), new PublicKey(Convert.FromHexString(saved.Publisher)), message, _hub.Names);
+            PublicKey publisher = new(Convert.FromHexString(saved.Publisher));
+            Entry entry = Entry.Restore(new Topic(saved.Topic), publisher, message, _hub.Names, _hub.Bus);
             entry.Counter = saved.Counter;
             messages[entry.SavedAs = _hub.RestoreNumber(key)] = (key, entry);
         });
@@ -124,40 +123,4 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
         queue.OnGap(); // The gateway no longer serves the topic.
         return null;
     }
-
-    /// <summary>The first version kept a position in each topic, and no messages.</summary>
-    private void Migrate()
-    {
-        Dictionary<string, Cursor[]> groups = new(StringComparer.Ordinal);
-        _hub.OldFiles.Load<Version1Group>(
-            SharedGroup.Kind, saved => groups[saved.Filter.GroupKey] = [.. saved.Cursors.Select(Cursors.Parse)]);
-        _hub.OldFiles.Load<Version1Session>(MqttSession.Kind, saved =>
-        {
-            Cursor[] positions = [.. saved.Cursors.Select(Cursors.Parse)];
-            if (saved.Filters.Any(filter => filter.IsShared && !groups.ContainsKey(filter.GroupKey)))
-            {
-                throw new FormatException("The position of a shared subscription is lost.");
-            }
-
-            User user = new(saved.User, [], [.. saved.Filters.SelectMany(filter => filter.Topics).Distinct(StringComparer.Ordinal)]);
-            MqttSession session = Add(saved.ClientId, user, saved.ExpirySeconds, saved.OfflineSince, saved.Origin);
-            foreach (Filter filter in saved.Filters)
-            {
-                subscriptions.Add(session, filter.IsShared ? filter : filter with { Topics = [] });
-                subscriptions.Save(session, filter.Text);
-            }
-
-            Array.ForEach(positions, position => FallBehind(session.Queue, position));
-            session.OnChanged();
-        });
-        foreach (SharedGroup group in subscriptions.Groups)
-        {
-            Array.ForEach(groups.GetValueOrDefault(group.Key, []), position => FallBehind(group.Queue, position));
-        }
-    }
-
-    internal sealed record Version1Group(Filter Filter, byte[][] Cursors);
-
-    internal sealed record Version1Session(
-        string ClientId, string User, uint ExpirySeconds, DateTimeOffset? OfflineSince, byte[] Origin, Filter[] Filters, byte[][] Cursors);
 }

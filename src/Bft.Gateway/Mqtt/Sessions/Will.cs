@@ -18,9 +18,6 @@ internal sealed record Will(
     /// <summary>Whether an earlier run of the gateway has left it.</summary>
     public bool IsLeftOver { get; init; }
 
-    /// <summary>Whether that run has put it into a publisher's journal.</summary>
-    public bool IsInJournal { get; init; }
-
     /// <summary>Keeps it from the filters with No Local of a session that outlives the connection.</summary>
     public byte[]? Origin { get; init; }
 

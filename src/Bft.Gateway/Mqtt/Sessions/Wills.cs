@@ -138,24 +138,15 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         try
         {
             await predecessor;
-            if (!await hub.IsStillActiveAsync(hub.Stopped))
+            if (!await hub.OwnTopic!.IsStillActiveAsync(hub.Stopped))
             {
                 return; // The device may be connected to the next run by now, which has the will too.
             }
 
-            for (bool isDone = will.IsLeftOver && (await IsResumedAsync(will) || await IsOutdatedAsync(will)); !isDone;)
+            if (!will.IsLeftOver || !await IsOutdatedAsync(will))
             {
-                isDone = await TryPublishAsync(will);
+                await PublishAsync(will);
             }
-        }
-        catch (PublisherClosedException closed) when (closed.IsKept && hub.Stopped.IsCancellationRequested)
-        {
-            using (hub.StateLock.Enter())
-            {
-                Register(will with { IsInJournal = true, DelaySeconds = 0 });
-            }
-
-            return;
         }
         catch (Exception error) when (hub.Stopped.IsCancellationRequested && error is BftException or OperationCanceledException or ObjectDisposedException)
         {
@@ -172,52 +163,19 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         }
     }
 
-    /// <summary>A failure of the disk may pass, so the will is then tried again.</summary>
-    private async Task<bool> TryPublishAsync(Will will)
-    {
-        try
-        {
-            await PublishAsync(will);
-            return true;
-        }
-        catch (Exception error) when (hub.Writer.OnFailed(error))
-        {
-            hub.Monitoring.OnRefused(
-                $"'{will.ClientId}'", $"Its will is not published yet, and will be tried again. {error.Message}");
-            await Task.Delay(Retries.Delay(), hub.Time, hub.Stopped);
-            return false;
-        }
-    }
-
     private async Task PublishAsync(Will will)
     {
         if (will.ToPublication(messages, hub.Access.Find(will.User) ?? new User(will.User, [], [])) is { } publication)
         {
             await hub.Writer.Prepare(publication.Topic).WaitAsync(hub.Stopped);
             PublishTicket ticket = await hub.Writer.SendAsync(publication, hub.Stopped);
-            try
-            {
-                // A stop ends this wait too, by closing the publisher, which then tells whether its journal has the will.
-                hub.Writer.OnCertified(await ticket.Certified);
-            }
-            catch (PublisherClosedException)
-            {
-                hub.Unfinished.OnAbandoned(publication.Topic);
-                throw;
-            }
 
+            // A stop ends this wait too, by closing the publisher.
+            hub.Writer.OnCertified(await ticket.Certified);
             using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(hub.Stopped);
             limit.CancelAfter(MqttConnection.SettleTimeout);
             await hub.Topics.WhenCurrentAsync([publication.Topic.Name], limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
-    }
-
-    /// <summary>Waits for the messages that the last run has left, and returns whether the will was among them.</summary>
-    private async Task<bool> IsResumedAsync(Will will)
-    {
-        await hub.Unfinished.Certified.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        hub.Stopped.ThrowIfCancellationRequested();
-        return will.IsInJournal && hub.Unfinished.Certified.IsCompletedSuccessfully;
     }
 
     /// <summary>A device may have moved to another gateway while this one was down, and its status there must stand.</summary>

@@ -141,6 +141,16 @@ internal sealed class LinuxPlatform : IPlatform
     {
         public bool IsInPlace => FileStatus.TryOf(path) is { } there && there.IsSameFile(FileStatus.Of(handle, path));
 
+        public string Identity
+        {
+            get
+            {
+                FileStatus file = FileStatus.Of(handle, path);
+                string boot = File.ReadAllText("/proc/sys/kernel/random/boot_id");
+                return FormattableString.Invariant($"{boot} {file.Device} {file.Number}");
+            }
+        }
+
         public void Dispose() => handle.Dispose();
     }
 }

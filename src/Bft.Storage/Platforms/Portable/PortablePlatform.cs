@@ -204,6 +204,8 @@ internal sealed class PortablePlatform : IPlatform
         /// <remarks>The framework cannot tell whether two files are one, so a replaced file goes unnoticed.</remarks>
         public bool IsInPlace => File.Exists(file.Name);
 
+        public string Identity { get; } = Guid.NewGuid().ToString();
+
         public void Dispose() => file.Dispose();
     }
 }

@@ -1,0 +1,222 @@
+using System.Security.Cryptography;
+using System.Text;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Protocol.Model;
+using Bft.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Bft.Gateway.Migrations;
+
+/// <summary>Moves the state that an earlier release kept in the gateway's folder to its topic, before the gateway starts.</summary>
+/// <remarks>
+/// The move is a run of its own, which writes one snapshot and stops. A snapshot counts only when it is whole, so a
+/// crash before its end changes nothing. It has the hash of the files, so that neither a later crash nor a copy of the
+/// folder brings them back. Two states are never mixed, because each fits only its own positions in the topics.
+/// </remarks>
+internal sealed class StateFileMove
+{
+    public const string MarkName = "state-in-topic";
+
+    private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(10);
+    private static readonly string[] KindsOfClients = [MqttSession.Kind, NamedCursors.Kind, RetainedStore.Kind];
+
+    private readonly GatewayProcess _process;
+    private readonly string _folder;
+    private readonly Topic _topic;
+    private readonly Dictionary<string, byte[]> _values; // under their keys in the topic; bound: the files
+    private readonly string _movedKey;
+    private readonly bool _isMarked;
+
+    private StateFileMove(GatewayProcess process, string folder)
+    {
+        _process = process;
+        _folder = folder;
+        _topic = StateTopic.TopicOf(Client, BuiltInTopics.Gateway);
+        _isMarked = File.Exists(Path.Combine(folder, MarkName));
+        string path = Path.Combine(folder, StateLog.Name);
+        Dictionary<string, byte[]> values = !_isMarked && File.Exists(path) ? StateLog.Read(path, Log) : new(StringComparer.Ordinal);
+        _movedKey = $"{TopicStore.JsonPrefix}moved/{HashOf(values)}";
+
+        // Beside a newer state, the files of sessions and cursors are only left over from a crash during an upgrade.
+        Version1Files older = new(folder, values, Log);
+        if (!_isMarked && values.Count == 0)
+        {
+            older.AddClients();
+        }
+
+        older.AddTopics(new NameMap(process.Options.Topics, process.Options.Root));
+        _values = values.ToDictionary(pair => TopicStore.JsonPrefix + pair.Key, pair => pair.Value, StringComparer.Ordinal);
+    }
+
+    private BftClient Client => _process.Bus.Client;
+
+    private ILogger Log => _process.Monitoring.Log;
+
+    /// <summary>Returns when the folder has no state any more, or the token is cancelled.</summary>
+    /// <exception cref="GatewayException">The topic holds another state that clients rely on, or a damaged one.</exception>
+    public static async Task RunAsync(GatewayProcess process, string folder, CancellationToken cancellationToken)
+    {
+        string[] files = [.. Directory.GetFiles(folder, StateLog.Name), .. Version1Files.In(folder)];
+        if (files.Length == 0 || process.Options.IsOnlyPublic)
+        {
+            return;
+        }
+
+        StateFileMove move = new(process, folder);
+        try
+        {
+            while (await move.IsDueAsync(cancellationToken) && !await move.TryWriteAsync(cancellationToken))
+            {
+                // Two processes that both have a state to move must not displace each other for ever.
+                await Task.Delay(RetryMax * Random.Shared.NextDouble(), process.Options.Time, cancellationToken);
+            }
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            return;
+        }
+
+        move.SetAside(files);
+    }
+
+    private static string KindOf(string key) => key[TopicStore.JsonPrefix.Length..].Split('/', 2)[0];
+
+    private static bool HasClients(Dictionary<string, byte[]> values) =>
+        values.Keys.Any(key => TopicStore.IsJson(key) && KindsOfClients.Contains(KindOf(key), StringComparer.Ordinal));
+
+    /// <summary>Looks without a claim, so that a gateway which has nothing to move or cannot start leaves the active one alone.</summary>
+    private async Task<bool> IsDueAsync(CancellationToken cancellationToken)
+    {
+        Dictionary<string, byte[]> saved = [];
+        try
+        {
+            await Retries.RunAsync(
+                async token => saved = (await new StateReader(Client, _topic).LoadAsync(Task.CompletedTask, token)).Restore(),
+                error => _process.Monitoring.OnStateTopicFailed(_topic, error.Message),
+                _process.Options.Time,
+                cancellationToken);
+        }
+        catch (FormatException error)
+        {
+            throw StateTopic.Unusable(_topic, error);
+        }
+
+        return ChangesTo(saved).Count > 0;
+    }
+
+    /// <summary>Returns false if another process or a restore has ended the run.</summary>
+    private async Task<bool> TryWriteAsync(CancellationToken cancellationToken)
+    {
+        Log.MovingState(_folder, _topic.Name);
+        StateLock stateLock = new();
+        await using StateTopic topic = new(_process, stateLock, isStandby: false);
+        try
+        {
+            await topic.TakeOverAsync(cancellationToken);
+            cancellationToken.ThrowIfCancellationRequested();
+            await stateLock.Locked(() => Commit(topic)).WaitAsync(cancellationToken);
+        }
+        catch (Exception error) when (error is RunEndedException or IOException)
+        {
+            return false;
+        }
+
+        await topic.StopAsync();
+        return true;
+    }
+
+    private Task Commit(StateTopic topic)
+    {
+        Dictionary<string, byte[]?> changes = ChangesTo(topic.Store.Values);
+        if (changes.ContainsKey(_movedKey) && HasClients(topic.Store.Values))
+        {
+            Log.StateReplaced(_topic.Name);
+        }
+
+        foreach ((string key, byte[]? value) in changes)
+        {
+            topic.Store.Put(key, value);
+        }
+
+        topic.Role.Activate();
+        return Task.WhenAny(topic.Store.SaveAsync(), topic.WatchAsync(CancellationToken.None)).Unwrap();
+    }
+
+    /// <summary>Returns what the files change in the topic's values. Null deletes a key.</summary>
+    private Dictionary<string, byte[]?> ChangesTo(Dictionary<string, byte[]> saved)
+    {
+        Dictionary<string, byte[]?> changes = new(StringComparer.Ordinal);
+        if (_isMarked)
+        {
+            // The state was moved before, but for the topics that the gateway did not serve then.
+            foreach ((string key, byte[] value) in _values.Where(pair => !saved.ContainsKey(PositionKeyOf(pair.Key))))
+            {
+                changes[key] = value;
+            }
+
+            return changes;
+        }
+
+        if (saved.ContainsKey(_movedKey) || (!HasClients(_values) && saved.Keys.Any(TopicStore.IsJson)))
+        {
+            return changes;
+        }
+
+        if (HasClients(saved) && !_process.Options.ReplacesState)
+        {
+            throw new GatewayException(
+                $"{_folder} holds sessions, cursors or retained messages of an earlier release, and the topic '{_topic}' "
+                + "holds others. To keep the folder's, start once with --replace-state. To keep the topic's, move the "
+                + "folder away. Gateways that serve side by side need a key each.");
+        }
+
+        foreach (string key in saved.Keys.Where(key => TopicStore.IsJson(key) && KindOf(key) != "moved"))
+        {
+            changes[key] = null;
+        }
+
+        foreach ((string key, byte[] value) in _values)
+        {
+            changes[key] = value;
+        }
+
+        changes[_movedKey] = [.. "true"u8];
+        return changes;
+
+        static string PositionKeyOf(string key) => $"{TopicStore.JsonPrefix}{TopicFeed.Kind}/{key.Split('/', 2)[1].Split('\n')[0]}";
+    }
+
+    private string HashOf(Dictionary<string, byte[]> values)
+    {
+        using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        foreach ((string name, byte[] json) in values.OrderBy(pair => pair.Key, StringComparer.Ordinal))
+        {
+            hash.AppendData(Encoding.UTF8.GetBytes(name));
+            hash.AppendData(json);
+        }
+
+        foreach (string path in Version1Files.In(_folder).Order(StringComparer.Ordinal))
+        {
+            hash.AppendData(File.ReadAllBytes(path));
+        }
+
+        return Convert.ToHexStringLower(hash.GetCurrentHash());
+    }
+
+    /// <summary>The mark comes first, because a part of the files would have another hash.</summary>
+    private void SetAside(string[] files)
+    {
+        FileDisk disk = FileDisk.At(_folder);
+        if (!_isMarked)
+        {
+            disk.Create(MarkName).Dispose();
+            disk.FlushDirectory();
+        }
+
+        foreach (string path in files)
+        {
+            File.Move(path, path + ".old", overwrite: true);
+        }
+    }
+}

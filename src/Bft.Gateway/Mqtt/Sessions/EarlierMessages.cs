@@ -1,0 +1,37 @@
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
+
+namespace Bft.Gateway;
+
+/// <summary>G10: lets a topic's feed read what earlier runs had in flight, before a repeated packet counts as new. Thread-safe.</summary>
+internal sealed class EarlierMessages(Hub hub)
+{
+    /// <summary>P7: a publisher that opens finishes the batches which only one witness has, but does not say when.</summary>
+    private static readonly TimeSpan FinishTime = TimeSpan.FromSeconds(1);
+
+    private readonly Dictionary<Topic, Task> _reads = []; // bound: the limit on topics
+
+    /// <summary>The task fails if the witnesses do not answer, and the next call then tries again.</summary>
+    public Task WhenReadAsync(Topic topic)
+    {
+        using (hub.StateLock.Enter())
+        {
+            if (hub.Topics.Find(topic) is not { IsBarred: false } feed)
+            {
+                return Task.CompletedTask;
+            }
+
+            return _reads.GetValueOrDefault(topic) is { IsFaulted: false, IsCanceled: false } begun
+                ? begun
+                : _reads[topic] = Task.Run(() => ReadAsync(feed), CancellationToken.None);
+        }
+    }
+
+    private async Task ReadAsync(TopicFeed feed)
+    {
+        await hub.Publishers.OpenAsync(feed.Topic, hub.Stopping);
+        await Task.Delay(FinishTime, hub.Time, hub.Stopping);
+        Cursor end = await hub.Client.GetHeadAsync(feed.Topic, hub.Stopping);
+        await hub.StateLock.Locked(() => feed.ReadUpToAsync(end, hub.Stopping));
+    }
+}
