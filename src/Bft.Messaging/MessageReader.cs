@@ -74,7 +74,7 @@ public sealed class MessageReader : IAsyncDisposable
     {
         bool isPlain = delivery.Message.Headers is null || (_duplicates is null && !Envelope.NeedsDecoding(delivery.Message))
             || Envelope.Read(delivery.Message, out _) is not null;
-        decoded = isPlain ? null : Next(delivery);
+        decoded = isPlain ? null : Next(delivery, isWanted: null, out _);
         if (decoded is not null)
         {
             OnDone(decoded);
@@ -109,12 +109,22 @@ public sealed class MessageReader : IAsyncDisposable
     }
 
     /// <summary>Returns null for a part, a duplicate, or a message that is not wanted.</summary>
-    internal ReceivedMessage? Next(in Delivery delivery, Predicate<ReceivedMessage>? isWanted = null)
+    internal ReceivedMessage? Next(in Delivery delivery, Predicate<ReceivedMessage>? isWanted, out ReceivedMessage? duplicate)
     {
-        ReceivedMessage? message = _decoder.Decode(delivery, out _);
-        if (message is null || (isWanted?.Invoke(message) != false && !SkipsAsDuplicate(message)))
+        duplicate = null;
+        if (_decoder.Decode(delivery, out _) is not { } message)
         {
-            return message;
+            return null;
+        }
+
+        if (isWanted?.Invoke(message) != false)
+        {
+            if (!SkipsAsDuplicate(message))
+            {
+                return message;
+            }
+
+            duplicate = message;
         }
 
         KeepUntilCommitted(message);
@@ -122,11 +132,15 @@ public sealed class MessageReader : IAsyncDisposable
     }
 
     /// <summary>The application has finished a message that <see cref="Next"/> returned.</summary>
-    internal void OnDone(ReceivedMessage message)
+    /// <returns>The acks that were held for it.</returns>
+    internal IReadOnlyList<LinkedListNode<CommitPoint>> OnDone(ReceivedMessage message)
     {
-        _duplicates?.OnDone(message);
         KeepUntilCommitted(message);
+        return _duplicates?.OnDone(message) ?? [];
     }
+
+    /// <inheritdoc cref="DuplicateFilter.TryHold"/>
+    internal bool TryHold(ReceivedMessage duplicate, LinkedListNode<CommitPoint> ack) => _duplicates!.TryHold(duplicate, ack);
 
     /// <summary>Saves the ids, commits, and then deletes the parts that the cursor has passed.</summary>
     internal async Task CommitAsync(CommitPoint point)

@@ -25,6 +25,7 @@ internal sealed class DuplicateFilter
     private readonly Dictionary<string, Share> _shares = new(StringComparer.Ordinal); // bound: the organisations
     private readonly HashSet<Entry> _known = []; // bound: those, and the messages that are not acknowledged yet
     private readonly Dictionary<(ulong Sender, UInt128 Id), int> _ids = []; // bound: the same
+    private readonly Dictionary<Entry, List<LinkedListNode<CommitPoint>>?> _open = []; // bound: the same, times the streams
     private readonly List<Entry> _unsaved = []; // bound: the messages between two commits
     private readonly MessageBus _bus;
     private readonly Topic _topic;
@@ -86,28 +87,50 @@ internal sealed class DuplicateFilter
         {
             _counter = Math.Max(_counter, message.Bus.Client.HasDirectory() ? message.Counter : 0);
             message.IsIdReused = _ids.ContainsKey((entry.Sender, entry.Id));
-            return TryAdd(entry);
+            return TryAdd(entry) && _open.TryAdd(entry, null);
         }
     }
 
-    /// <summary>Call it once for each message that was admitted, when it is done.</summary>
-    public void OnDone(ReceivedMessage message)
+    /// <summary>Holds the ack of a duplicate until its first copy is done, because that copy may yet expire unhandled.</summary>
+    /// <returns>False if the first copy is done, or an earlier duplicate keeps the cursor before this one.</returns>
+    public bool TryHold(ReceivedMessage duplicate, LinkedListNode<CommitPoint> ack)
     {
-        if (EntryOf(message) is { } entry)
+        Entry entry = EntryOf(duplicate)!.Value;
+        lock (_gate)
         {
-            lock (_gate)
+            if (!_open.TryGetValue(entry, out List<LinkedListNode<CommitPoint>>? held)
+                || held?.Exists(other => other.Value.Stream == ack.Value.Stream) == true)
             {
-                if (!_known.Contains(entry))
-                {
-                    return; // The message was purged while it was handled.
-                }
-
-                Remember(entry, message.Sender);
-                if (_folder is not null)
-                {
-                    _unsaved.Add(entry);
-                }
+                return false;
             }
+
+            _open[entry] = [.. held ?? [], ack];
+            return true;
+        }
+    }
+
+    /// <summary>Call it once for each message that was admitted, when it is done. Returns the acks that were held for it.</summary>
+    public IReadOnlyList<LinkedListNode<CommitPoint>> OnDone(ReceivedMessage message)
+    {
+        if (EntryOf(message) is not { } entry)
+        {
+            return [];
+        }
+
+        lock (_gate)
+        {
+            if (!_open.Remove(entry, out List<LinkedListNode<CommitPoint>>? held))
+            {
+                return []; // The message was purged while it was handled.
+            }
+
+            Remember(entry, message.Sender);
+            if (_folder is not null)
+            {
+                _unsaved.Add(entry);
+            }
+
+            return held ?? [];
         }
     }
 
@@ -159,6 +182,7 @@ internal sealed class DuplicateFilter
             _windows.Clear();
             _shares.Clear();
             _unsaved.Clear();
+            _open.Clear();
             _known.Clear();
             _known.TrimExcess();
             _ids.Clear();

@@ -54,7 +54,13 @@ internal static class TopicReader
                 await bus.LearnSenderAsync(delivery.Publisher, cancellationToken).ConfigureAwait(false);
             }
 
-            ReceivedMessage? message = reader.Next(delivery, isDelivered);
+            ReceivedMessage? message = reader.Next(delivery, isDelivered, out ReceivedMessage? duplicate);
+            if (duplicate is not null && reader.TryHold(duplicate, pending))
+            {
+                room.Release();
+                continue;
+            }
+
             if (message is null)
             {
                 // Skipped messages are committed once for each batch, so that a long backlog does not cost a flush each.
@@ -91,13 +97,18 @@ internal static class TopicReader
                     return Task.CompletedTask;
                 }
 
-                if (message is not null)
+                IReadOnlyList<LinkedListNode<CommitPoint>> duplicates = message is null ? [] : reader.OnDone(message);
+                room.Release();
+                Task committed = commits && commit is { } point ? CommitAsync(point) : Task.CompletedTask;
+                foreach (LinkedListNode<CommitPoint> held in duplicates)
                 {
-                    reader.OnDone(message);
+                    if (acks.TryAck(held, out CommitPoint? after) && after is { } passed)
+                    {
+                        committed = Task.WhenAll(committed, CommitAsync(passed));
+                    }
                 }
 
-                room.Release();
-                return commits && commit is { } point ? CommitAsync(point) : Task.CompletedTask;
+                return committed;
             }
         }
 
