@@ -46,7 +46,7 @@ internal static class UsageProblem
 
     /// <summary>A sentence quotes the word that is in the wrong place, which may be a URL with a password.</summary>
     private static string WithoutPasswords(string sentence) =>
-        Regex.Replace(sentence, @"(://[^\s:/]*:)\S*@", "$1***@", RegexOptions.None, Regex.InfiniteMatchTimeout);
+        Regex.Replace(sentence, @"(?<user>://[^\s:/]*:)\S*@", "${user}***@", RegexOptions.ExplicitCapture, Regex.InfiniteMatchTimeout);
 
     private static string? Sentence(ParseResult parse) =>
         OptionInPlaceOfArgument(parse) is { } option ? Unknown(parse.CommandResult.Command, option)

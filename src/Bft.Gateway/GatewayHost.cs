@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
 using Bft.Client;
-using Bft.Configuration;
 using Bft.Gateway.Amqp;
 using Bft.Gateway.Migrations;
 using Bft.Messaging;

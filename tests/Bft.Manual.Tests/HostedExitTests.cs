@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Bft.Cli.Tests.Support;
 using Bft.Compatibility.Tests;
 using Bft.Messaging;
-using Bft.Testing;
 
 namespace Bft.Manual.Tests;
 

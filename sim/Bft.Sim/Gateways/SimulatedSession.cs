@@ -35,7 +35,7 @@ internal sealed class SimulatedSession : ISaved
 
     public void Publish(int number, bool isOfNewestRun, Action answer)
     {
-        if (_ids.Find(PacketId) is { } known)
+        if (_ids.TryFind(PacketId, out Task? known))
         {
             Task saved = _gateway.Store.SaveAsync();
             _answers.Enqueue((known, static () => { }));

@@ -67,15 +67,16 @@ internal sealed class DefinitionsFile
         {
             return JsonDocument.Parse(text.ReadToEnd());
         }
-        catch (DecoderFallbackException)
+        catch (DecoderFallbackException error)
         {
-            throw new JsonException("It is no text in UTF-8.");
+            throw new JsonException("It is no text in UTF-8.", error);
         }
         catch (JsonException error)
         {
-            // The parser's own message can quote the rest of the file, with the passwords in it.
+#pragma warning disable MA0054 // The parser's own message can quote the rest of the file, with the passwords in it.
             throw new JsonException(
                 FormattableString.Invariant($"Its JSON is invalid in line {error.LineNumber + 1}, at byte {error.BytePositionInLine + 1}."));
+#pragma warning restore MA0054
         }
     }
 

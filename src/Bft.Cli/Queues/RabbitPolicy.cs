@@ -58,7 +58,7 @@ internal sealed class RabbitPolicy
         {
             Obstacle = Unused,
             Veto = _pattern is null ? "Its pattern is no regular expression of .NET. Write it more simply in the file." : null,
-            Ignored = [.. Keys.Intersect(WithoutEffect)],
+            Ignored = [.. Keys.Intersect(WithoutEffect, StringComparer.Ordinal)],
         };
     }
 
@@ -79,14 +79,14 @@ internal sealed class RabbitPolicy
         bool isForType = type == Exchange
             ? _applyTo is "all" or "exchanges"
             : (_applyTo is "all" or "queues" || _applyTo == $"{type}_queues")
-                && !Keys.Intersect(type == Quorum ? NotForQuorum : NotForClassic).Any();
+                && !Keys.Intersect(type == Quorum ? NotForQuorum : NotForClassic, StringComparer.Ordinal).Any();
         try
         {
             return isForType && _pattern?.IsMatch(WireText.FromUnicode(name)) == true;
         }
-        catch (RegexMatchTimeoutException)
+        catch (RegexMatchTimeoutException error)
         {
-            throw new JsonException($"The pattern of the {Entry} takes too long for its name.");
+            throw new JsonException($"The pattern of the {Entry} takes too long for its name.", error);
         }
     }
 
@@ -101,7 +101,8 @@ internal sealed class RabbitPolicy
         }
 
         static bool IsUnknown(string key) =>
-            key != ImportedPolicy.Alternate && !ImportedPolicy.QueueArguments.Contains($"x-{key}") && !WithoutEffect.Contains(key);
+            key != ImportedPolicy.Alternate && !ImportedPolicy.QueueArguments.Contains($"x-{key}", StringComparer.Ordinal)
+            && !WithoutEffect.Contains(key, StringComparer.Ordinal);
     }
 
     /// <summary>RabbitMQ matches bytes. .NET would take its classes such as [[:digit:]] for something else, without an error.</summary>

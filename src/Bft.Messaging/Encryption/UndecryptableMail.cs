@@ -30,7 +30,9 @@ internal static class UndecryptableMail
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         IAsyncEnumerator<Delivery> mail = mailbox.GetAsyncEnumerator(ending.Token);
         await using ConfiguredAsyncDisposable disposal = mail.ConfigureAwait(false);
-        while (await (first is null || options.UntilEnd ? mail.MoveNextAsync() : MoveNextUnlessQuietAsync()).ConfigureAwait(false))
+        while (first is null || options.UntilEnd
+            ? await mail.MoveNextAsync().ConfigureAwait(false)
+            : await MoveNextUnlessQuietAsync().ConfigureAwait(false))
         {
             if (senders.Contains(mail.Current.Publisher))
             {

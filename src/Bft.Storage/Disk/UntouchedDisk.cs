@@ -11,7 +11,8 @@ internal sealed class UntouchedDisk(string directory) : IDisk
     private readonly HashSet<string> _deleted = new(StringComparer.Ordinal);
 
     public IReadOnlyList<string> List() => Reading(directory, "readdir", () => Directory.EnumerateFiles(directory)
-        .Select(path => Path.GetFileName(path)).Except(_deleted).Union(_created.Keys).Order(StringComparer.Ordinal).ToList());
+        .Select(path => Path.GetFileName(path)).Except(_deleted, StringComparer.Ordinal).Union(_created.Keys, StringComparer.Ordinal)
+        .Order(StringComparer.Ordinal).ToList());
 
     public IDiskFile Open(string name)
     {

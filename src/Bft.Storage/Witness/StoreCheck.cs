@@ -54,7 +54,8 @@ internal static class StoreCheck
             }
         }
 
-        return new StoreFindings(new(faults.ToDictionary(fault => SegmentName.Of(fault.Key), fault => fault.Value), StringComparer.Ordinal), unreadable);
+        Dictionary<string, string> files = faults.ToDictionary(fault => SegmentName.Of(fault.Key), fault => fault.Value, StringComparer.Ordinal);
+        return new StoreFindings(new(files, StringComparer.Ordinal), unreadable);
 
         void OnUnreadable(StreamLog log, long segment)
         {

@@ -136,7 +136,8 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
                 + "Name the right directory or file. For a new cluster, use an empty directory.")
             : witness != self.Value ? throw new ForeignJournalException(
                 $"The data directory belongs to witness {witness}, but the key belongs to witness {self}. "
-                + "Each witness needs its own data directory. Never copy one.") { Witness = witness }
+                + "Each witness needs its own data directory. Never copy one.")
+            { Witness = witness }
             : null;
     }
 

@@ -4,7 +4,6 @@ using System.Text.RegularExpressions;
 using Bft.Cli.Tests.Support;
 using Bft.Client;
 using Bft.Configuration;
-using Bft.Crypto;
 using Bft.Protocol.Model;
 
 namespace Bft.Cli.Tests.Secrets;

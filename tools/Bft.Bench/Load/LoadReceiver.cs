@@ -1,7 +1,6 @@
 using Bft.Bench.Measuring;
 using Bft.Bench.Running;
 using Bft.Client;
-using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
 namespace Bft.Bench.Load;

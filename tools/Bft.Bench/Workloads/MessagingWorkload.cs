@@ -99,8 +99,8 @@ internal sealed class MessagingWorkload(BftTestCluster cluster, BenchOptions opt
 
     private async Task ConsumeAsync(string topic, Action onMessage, CancellationToken over)
     {
-        ConsumeOptions options = new() { Group = "workers", MaxAckPending = 16_384, AllowRetentionLoss = true };
-        await foreach (Job job in _bob.ConsumeAsync(topic, options, over))
+        ConsumeOptions consuming = new() { Group = "workers", MaxAckPending = 16_384, AllowRetentionLoss = true };
+        await foreach (Job job in _bob.ConsumeAsync(topic, consuming, over))
         {
             await job.AckAsync(over);
             onMessage();

@@ -221,6 +221,7 @@ internal sealed class Broker
     /// <summary>Frees a packet identifier. G10: the client may learn of that only when the task has completed.</summary>
     public Task ReleaseAsync(Attachment client, ushort packetId)
     {
+        Task saved;
         using (Hub.StateLock.Enter())
         {
             MqttSession session = client.Session ?? throw new OperationCanceledException();
@@ -230,13 +231,15 @@ internal sealed class Broker
             }
 
             session.OnChanged();
-            return SaveAsync(client);
+            saved = SaveAsync(client);
         }
+
+        return saved;
     }
 
     /// <summary>Completes when it is known whether an earlier run has published a packet that the client repeats.</summary>
     public Task LearnOfRepeatAsync(Attachment client, ushort packetId, string name) => Hub.StateLock.Locked(() =>
-        client.Session is { Unreleased: { MayLackEarlier: true } ids } && ids.Find(packetId) is null
+        client.Session is { Unreleased: { MayLackEarlier: true } ids } && !ids.TryFind(packetId, out _)
             && Hub.Names.Resolve(name) is var (topic, _) && client.User.MayPublish(topic) && Hub.Writer.MayPublish(topic)
             ? _earlier.WhenReadAsync(topic)
             : Task.CompletedTask);
@@ -252,7 +255,9 @@ internal sealed class Broker
             }
 
             // G10: a run that is replaced may know an identifier which the client has released at the newer one.
-            Task? original = qos == 2 && session.Unreleased.Find(packetId) is { } known ? Task.WhenAll(known, SaveAsync(client)) : null;
+            Task? original = qos == 2 && session.Unreleased.TryFind(packetId, out Task? known)
+                ? Task.WhenAll(known, SaveAsync(client))
+                : null;
             return new Arrival(session, session.Unreleased.Count, original, _wills.DueFor(name))
             {
                 Origin = client.IsBridge || session.NoLocalFilters > 0 ? session.Queue.Origin : null,
@@ -355,7 +360,7 @@ internal sealed class Broker
         }
     }
 
-    private static MqttPacket? AnswerTo(MqttPacketWithIdentifier packet, MqttSession session)
+    private static MqttPubRelPacket? AnswerTo(MqttPacketWithIdentifier packet, MqttSession session)
     {
         ushort id = packet.PacketIdentifier;
         switch (packet)

@@ -12,20 +12,17 @@ internal sealed class EarlierMessages(Hub hub)
     private readonly Dictionary<Topic, Task> _reads = []; // bound: the limit on topics
 
     /// <summary>The task fails if the witnesses do not answer, and the next call then tries again.</summary>
-    public Task WhenReadAsync(Topic topic)
+    public Task WhenReadAsync(Topic topic) => hub.StateLock.Locked(() =>
     {
-        using (hub.StateLock.Enter())
+        if (hub.Topics.Find(topic) is not { IsBarred: false } feed)
         {
-            if (hub.Topics.Find(topic) is not { IsBarred: false } feed)
-            {
-                return Task.CompletedTask;
-            }
-
-            return _reads.GetValueOrDefault(topic) is { IsFaulted: false, IsCanceled: false } begun
-                ? begun
-                : _reads[topic] = Task.Run(() => ReadAsync(feed), CancellationToken.None);
+            return Task.CompletedTask;
         }
-    }
+
+        return _reads.GetValueOrDefault(topic) is { IsFaulted: false, IsCanceled: false } begun
+            ? begun
+            : _reads[topic] = Task.Run(() => ReadAsync(feed), CancellationToken.None);
+    });
 
     private async Task ReadAsync(TopicFeed feed)
     {

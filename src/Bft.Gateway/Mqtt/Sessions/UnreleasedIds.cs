@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace Bft.Gateway;
 
 /// <summary>G10: the identifiers of a session's messages at QoS 2 that are published, and that the client has not released.</summary>
@@ -38,8 +40,12 @@ internal sealed class UnreleasedIds(RunId run)
         }
     }
 
-    /// <summary>Returns the wait for the certificate of the message that a packet repeats, or null if it is a new one.</summary>
-    public Task? Find(ushort id) => _ids.GetValueOrDefault(id).Certified is { IsFaulted: false, IsCanceled: false } known ? known : null;
+    /// <summary>Finds the wait for the certificate of the message that a packet repeats. Returns false for a new message.</summary>
+    public bool TryFind(ushort id, [NotNullWhen(true)] out Task? certified)
+    {
+        certified = _ids.GetValueOrDefault(id).Certified;
+        return certified is { IsFaulted: false, IsCanceled: false };
+    }
 
     public PacketMark NextMark(ushort id) => new(id, new(run, ++_serial));
 
