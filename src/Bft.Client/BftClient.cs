@@ -280,7 +280,7 @@ public sealed partial class BftClient : IBftClient
             && !await MayTryAsync(cluster => cluster.MayRead(topic, Identity), cancellationToken).ConfigureAwait(false))
         {
             throw new SubscriptionRefusedException(topic, Cluster.Directory.IsUsed
-                ? "neither cluster.yaml nor the directory lets this key read. An admin grants that with `bft topic`."
+                ? $"neither cluster.yaml nor the directory lets this key read. {Cluster.HowToAllow(topic, Identity, toRead: true)}"
                 : Cluster.HasPolicyFor(topic)
                 ? "cluster.yaml does not let this key read. Add it under topics in every witness's cluster.yaml."
                 : "cluster.yaml has no policy for this topic. Add one under topics in every witness's cluster.yaml.");

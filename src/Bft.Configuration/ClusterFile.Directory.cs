@@ -79,6 +79,36 @@ public sealed partial class ClusterFile
         _names.GetValueOrDefault(name)
             ?? (Directory.KeyOf(name) is { } key && ClientOf(key) is { } client && client.Name == name ? client : null);
 
+    /// <summary>B8: tells whether an organisation has yet to confirm its directory after a restore.</summary>
+    internal bool IsWaiting(string organisation) =>
+#if PLANTED
+        !Planted.Is("restored-directory-counts-at-once") &&
+#endif
+        Directory.ConfirmedBy(organisation) < (ulong)Committee.EraToConfirm;
+
+    /// <summary>B8: returns the organisation for which a key waits, in all topics or in this one. Otherwise null.</summary>
+    internal string? WaitedFor(PublicKey key, Topic? topic = null)
+    {
+        if (Committee.EraToConfirm == 0 || Directory.ManagedBy(key) is not null || ClientOf(key)?.Organisation is not { } own)
+        {
+            return null;
+        }
+
+        if (IsWaiting(own))
+        {
+            return own;
+        }
+
+        return topic is { } used ? WaitingOwnerOf(used) : null;
+    }
+
+    /// <summary>B8: returns the owner of a topic if its restored entries may be out of date there. Otherwise null.</summary>
+    internal string? WaitingOwnerOf(Topic topic) =>
+        Committee.EraToConfirm > 0 && Directory.OwnerOf(topic) is { } owner && IsWaiting(owner.Name)
+        && ListedFor(topic) is not { Pattern: not "*" }
+            ? owner.Name
+            : null;
+
     /// <summary>An admin sees the figures of its organisation's topics, even where it may not read the messages.</summary>
     internal bool MayList(Topic topic, PublicKey key) =>
         MayRead(topic, key) || (Directory.ManagedBy(key) is { } managed && Directory.OwnerOf(topic) == managed);
@@ -117,7 +147,7 @@ public sealed partial class ClusterFile
         }
 
         DirectoryTopic? listed = ListedFor(topic) is { } policy ? EntryOf(policy) : null;
-        if (!Directory.IsUsed || listed is { Name: not "*" })
+        if (!Directory.Applies || listed is { Name: not "*" })
         {
             source = PolicySource.File;
             return listed;
@@ -129,11 +159,12 @@ public sealed partial class ClusterFile
         }
 
         Organisation? owner = Directory.OwnerOf(topic);
-        DirectoryTopic? published = Directory.EntriesOf(owner?.Name)?.TopicFor(topic.Name);
+        DirectoryTopic? published = Directory.TopicFor(topic.Name);
         DirectoryTopic? wider = published ?? listed;
         DirectoryTopic? entry = published?.Name == topic.Name ? published : BuiltInFor(topic.Name, owner, wider);
-        source = !ReferenceEquals(entry, wider) ? PolicySource.BuiltIn : published is null
-            ? PolicySource.File
+        source = entry is { IsClosed: true } ? PolicySource.Closed
+            : !ReferenceEquals(entry, wider) ? PolicySource.BuiltIn
+            : published is null ? PolicySource.File
             : PolicySource.Directory;
         return entry;
     }
@@ -169,6 +200,12 @@ public sealed partial class ClusterFile
         if (source == PolicySource.Directory && Directory.OrderOf(topic.Name) is { } order)
         {
             entry = entry with { Readers = [.. entry.Readers, .. NamesOf(order.Keys)] };
+        }
+
+        if (source == PolicySource.Directory && Directory.HasVoidConsumers(entry.Name))
+        {
+            // U1: the retention was chosen for a topic whose consumers are safe from it.
+            return PolicyOf(new DirectoryTopic(entry.Name, entry.Publishers, entry.Readers));
         }
 
         return PolicyOf(entry) with { UntilDone = ConsumersOf(topic, entry, source) };
@@ -239,7 +276,7 @@ public sealed partial class ClusterFile
         CachedPolicy? cached = Volatile.Read(ref place);
         if (cached is null || cached.Topic != topic)
         {
-            place = cached = new CachedPolicy(topic, Directory.IsUsed ? CombinedFor(topic) : ListedFor(topic));
+            place = cached = new CachedPolicy(topic, Directory.Applies ? CombinedFor(topic) : ListedFor(topic));
         }
 
         return cached.Policy;
@@ -262,7 +299,11 @@ public sealed partial class ClusterFile
                 BuiltInTopics.Group(prefix, group, owner!, NamesOf(owner!.Admins)),
 
             // What a former client or group has left must not become readable under a wider entry.
+            (BuiltInTopics.Progress or BuiltInTopics.Dead, var name) when Directory.ClosedAs(new(EntryKind.Group, name)) is not null =>
+                DirectoryTopic.Closed(topic),
             var (_, name) when Directory.Ownership.Named(DirectoryNames.OrganisationOf(name)) is not null => null,
+            (var prefix and (BuiltInTopics.Inbox or BuiltInTopics.Reply or BuiltInTopics.Gateway), _)
+                when wider?.Name.StartsWith(prefix, StringComparison.Ordinal) != true => null,
             (var prefix and (BuiltInTopics.Progress or BuiltInTopics.Dead), var name) when wider is { Name: "*" } =>
                 BuiltInTopics.Make(prefix, name, wider.Publishers, wider.Readers),
             _ => wider,
@@ -290,4 +331,7 @@ internal enum PolicySource
     File,
     Directory,
     BuiltIn,
+
+    /// <summary>D2: the directory's newest record for the topic does not count.</summary>
+    Closed,
 }

@@ -90,10 +90,16 @@ public sealed partial class ClusterFile
     public bool HasPolicyFor(Topic topic) => PolicyFor(topic) is not null;
 
     /// <summary>Returns whether the client with this key may publish to the topic.</summary>
-    public bool MayPublish(Topic topic, PublicKey key) => PolicyFor(topic)?.Publishers.Contains(key) ?? false;
+    public bool MayPublish(Topic topic, PublicKey key) =>
+        PolicyFor(topic)?.Publishers.Contains(key) == true && WaitedFor(key, topic) is null;
 
     /// <summary>Returns whether the client with this key may subscribe to the topic.</summary>
-    public bool MayRead(Topic topic, PublicKey key) => PolicyFor(topic)?.Readers.Contains(key) ?? false;
+    public bool MayRead(Topic topic, PublicKey key) =>
+        PolicyFor(topic)?.Readers.Contains(key) == true && WaitedFor(key, topic) is null;
+
+    /// <summary>Returns advice for a client that may not read a topic, or else may not publish to it.</summary>
+    /// <remarks>The command that it names grants that right in that topic, and no more.</remarks>
+    public string HowToAllow(Topic topic, PublicKey key, bool toRead) => PlainText.Escape(RightAdvice.For(this, topic, key, toRead));
 
     /// <summary>Returns these settings as the text of a cluster.yaml file.</summary>
     public string ToYaml() => ClusterFileWriter.Write(this);

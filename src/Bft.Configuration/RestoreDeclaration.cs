@@ -15,7 +15,7 @@ internal sealed class RestoreDeclaration
     public RestoreDeclaration(Committee restored)
     {
         Restored = restored;
-        _votes = new Votes(CommitteeChange.RestoreOf(restored), VoteKind.Confirmation, Attempt: 1, []);
+        _votes = new Votes(CommitteeChange.RestoreOf(restored), VoteKind.Confirmation, Votes.RestoreAttempt, []);
     }
 
     /// <summary>The committee whose members sign.</summary>
@@ -35,7 +35,7 @@ internal sealed class RestoreDeclaration
     public static RestoreDeclaration Load(string path, Committee known)
     {
         if (!Votes.TryParseAll(CommitteeFiles.Read(path, Label, Source), out IReadOnlyList<Votes>? all)
-            || all is not [{ Kind: VoteKind.Confirmation, Attempt: 1, Change: { IsRestore: true } change } votes])
+            || all is not [{ Kind: VoteKind.Confirmation, Change: { IsRestore: true } change } votes])
         {
             throw new ClusterFileException(path, 0, $"the declaration is damaged. {Source}");
         }
@@ -53,9 +53,14 @@ internal sealed class RestoreDeclaration
                 + $"Give all operators the newest {ClusterFile.ChainFileName}, and begin a new declaration.");
         }
 
-        return votes.WhyRejected(restored, Ed25519.Instance) == default
-            ? new RestoreDeclaration(restored) { _votes = votes }
-            : throw new ClusterFileException(path, 0, "the declaration has an invalid signature. Begin a new one.");
+        if (votes.WhyRejected(restored, Ed25519.Instance) != default)
+        {
+            throw new ClusterFileException(path, 0, "the declaration has an invalid signature. Begin a new one.");
+        }
+
+        // B8: a declaration of release 0.4.0 would let nobody wait, so an unfinished one is signed anew.
+        bool isUsable = votes.Attempt == Votes.RestoreAttempt || votes.Signatures.Count >= restored.Size.Quorum;
+        return isUsable ? new RestoreDeclaration(restored) { _votes = votes } : new RestoreDeclaration(restored);
     }
 
     /// <summary>Adds a signature. Returns false if the key is no member's.</summary>

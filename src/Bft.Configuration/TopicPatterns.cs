@@ -12,5 +12,9 @@ internal static class TopicPatterns
     public static bool Covers(string outer, string inner) =>
         outer.EndsWith('*') ? inner.StartsWith(outer.AsSpan(0, outer.Length - 1), StringComparison.Ordinal) : outer == inner;
 
+    /// <summary>Returns all patterns that match a topic, the closest first.</summary>
+    public static IEnumerable<string> Matching(string topic) =>
+        Enumerable.Range(0, topic.Length + 1).Select(cut => topic[..^cut] + '*').Prepend(topic).Skip(topic.EndsWith('*') ? 2 : 0);
+
     public static bool Overlap(string one, string other) => Covers(one, other) || Covers(other, one);
 }

@@ -137,7 +137,7 @@ internal sealed class HostedConsumer(
         if (!await MayReadAsync(client).ConfigureAwait(false))
         {
             throw new SubscriptionRefusedException(new Topic(topic), client.Cluster.Directory.Organisations.Count > 0
-                ? $"this key may not read the jobs. An admin allows that with `bft topic edit {topic} --add-read NAME`."
+                ? $"this key may not read the jobs. {client.Cluster.HowToAllow(new Topic(topic), client.Identity, toRead: true)}"
                 : "cluster.yaml does not let this key read the jobs. Add it to the topic's 'read' list in every copy.");
         }
 

@@ -460,7 +460,7 @@ public sealed partial class MessageBus : IAsyncDisposable
         return Array.Find(responders, responder => !Client.Cluster.MayRead(topic, responder.Key)) is { } barred
             ? throw new PolicyException(PlainText.Escape(
                 $"The responder '{barred.Name}' may not read the topic '{topic}'. " + (Client.HasDirectory()
-                    ? $"An admin allows that with `bft topic edit {topic} --add-read {barred.Name}`."
+                    ? Client.Cluster.HowToAllow(topic, barred.Key, toRead: true)
                     : "Add it to that topic's 'read' list in every copy of cluster.yaml.")))
             : new Question(topic, With(message, options), EnvelopeOf(options), responders, timeout, options);
     }

@@ -26,6 +26,8 @@ public sealed class DirectoryRulesTests
                 new("globex", [Globex], ["globex/*", "inbox/*"])])
         .ToYaml();
 
+    private Committee? _restored;
+
     private ClusterFile Cluster
     {
         get
@@ -36,7 +38,7 @@ public sealed class DirectoryRulesTests
                 state.TryRestore(
                     new AdminPart(one.Admin, one.Admin == Globex ? "globex" : "acme", 0, 0, [], [one.Record]).Encode())));
             state.Use(file.Ownership);
-            return file.With(state.Evaluate());
+            return file.With(state.Evaluate()).With(_restored ?? file.Committee);
         }
     }
 
@@ -192,60 +194,184 @@ public sealed class DirectoryRulesTests
     }
 
     [Theory]
-    [InlineData("acme/*", 3UL, 100L, 100L)]
-    [InlineData("acme/ledger", 3UL, 100L, 100L)]
-    [InlineData("acme/ledger", 1UL << 61, null, null)]
-    [InlineData("acme/ledger", 3UL, 1L, 10L)]
-    [InlineData("acme/ledger", 1UL, 100L, 10L)]
-    public void D2_a_voided_entry_grants_nothing_and_its_retention_holds_until_an_admin_sets_another(
-        string fallback, ulong version, long? bytes, long? kept)
+    [InlineData("acme/*", 3UL)]
+    [InlineData("acme/ledger", 3UL)]
+    [InlineData("acme/ledger", Sequence.MaxValue)]
+    public void D2_a_voided_entry_admits_nobody_and_keeps_everything_until_an_admin_sets_it(string fallback, ulong version)
     {
         Topic ledger = new("acme/ledger");
-        DirectoryTopic small = new(fallback, [], []) { RetainBytes = 10 };
-        Raw(Acme, 2, small);
-        Raw(Second, version, new DirectoryTopic(ledger.Name, ["*"], ["*"]) { RetainBytes = bytes });
-        ClusterFile before = Cluster;
-        _yaml = _yaml.Replace($", \"{Second}\"", "", StringComparison.Ordinal);
-        RetentionHolds holds = new();
-        List<AdminPart> journal = holds.OnAdminsChanged(before, Cluster, [ledger]);
-        Assert.False(Cluster.MayRead(ledger, Listed));
+        DirectoryTopic open = new(fallback, ["*"], ["*"]) { RetainBytes = 10 };
+        Raw(Acme, 2, open);
+        Raw(Second, version, new DirectoryTopic(ledger.Name, ["listed"], ["listed"]));
+        RemoveSecondAdmin();
+        Change(edit => edit.Adopt());
 
-        AssertKeptAfter(small, kept);
-        AssertKeptAfter(small with { Readers = ["*"] }, kept);
-        AssertKeptAfter(small with { RetainBytes = 20 }, 20);
-        AssertKeptAfter(small, 10);
+        Assert.True(Cluster.PolicyFor(ledger) is { Readers.Count: 0, Publishers.Count: 0, RetainBytes: null });
+        Assert.Equal(ledger.Name, Assert.Single(Cluster.Directory.ClosedIn("acme")).Name);
+        Assert.True(Cluster.MayRead(new Topic("acme/other"), Listed));
 
-        void AssertKeptAfter(DirectoryTopic entry, long? expected)
+        Change(edit => edit.SetTopic(open with { Name = ledger.Name }));
+        Assert.True(Cluster.MayRead(ledger, Listed));
+        Assert.Empty(Cluster.Directory.ClosedIn("acme"));
+    }
+
+    [Theory]
+    [InlineData("pattern changed")]
+    [InlineData("pattern handed over")]
+    [InlineData("organisation removed")]
+    [InlineData("all organisations removed")]
+    [InlineData("limit lowered")]
+    public void D2_no_edit_of_the_organisations_lets_messages_fall_under_a_wider_entry(string edit)
+    {
+        Raw(Acme, 1, new DirectoryTopic("acme/old", [], []), Client("alice@acme", 8));
+        Raw(Acme, 2, new DirectoryTopic("acme/pay/*", [], []), new DirectoryGroup("mill@acme", []));
+        ClusterFile file = ClusterFile.Parse(_yaml, "cluster.yaml");
+        Organisation acme = file.Ownership.Named("acme")!, globex = file.Ownership.Named("globex")!;
+        _yaml = file.WithOrganisations(edit switch
         {
-            Change(edit => edit.SetTopic(entry));
-            journal.AddRange(holds.OnChanged(Cluster));
-            Assert.All(
-                [holds, Restored(journal), Restored([.. holds.Save()])],
-                one => Assert.Equal(expected, one.RetentionOf(Cluster, ledger)!.RetainBytes));
-        }
+            "pattern changed" => [acme with { Topics = ["acme/old"] }, globex],
+            "pattern handed over" => [acme with { Topics = ["other"] }, globex with { Topics = ["acme/*"] }],
+            "organisation removed" => [globex],
+            "limit lowered" => [acme with { TopicsMax = 1 }, globex],
+            _ => [],
+        }).ToYaml();
 
-        static RetentionHolds Restored(List<AdminPart> parts)
+        Assert.All(["acme/pay/june", "dead/mill@acme", "inbox/alice@acme"], name => Assert.False(Cluster.MayRead(new(name), Listed), name));
+        Assert.True(Cluster.MayRead(new Topic("news"), Listed));
+    }
+
+    [Fact]
+    public void D2_a_client_that_a_former_admin_has_removed_stays_so_and_its_name_brings_no_mail()
+    {
+        Raw(Acme, 1, Client("alice@acme", 8));
+        Raw(Second, 2, new Removal(EntryKind.Client, "alice@acme"), Client("bob@acme", 9));
+        RemoveSecondAdmin();
+
+        Assert.Empty(Cluster.Directory.Clients);
+        Assert.Empty(PurgesOfAdding(Client("bob@acme", 9)));
+        Assert.Contains("inbox/bob@acme", PurgesOfAdding(Client("bob@acme", 10)));
+
+        IEnumerable<string> PurgesOfAdding(DirectoryClient client)
         {
-            RetentionHolds restored = new();
-            parts.ForEach(part => restored.Restore(AdminPart.Parse(part.Encode())!));
-            return restored;
+            DirectoryEdit edit = new(Cluster, Acme, Ed25519.Instance);
+            edit.AddClient(client);
+            return edit.Purges.Select(purge => purge.Pattern);
         }
     }
 
     [Fact]
-    public void D2_an_admin_that_is_listed_again_ends_no_hold_with_its_old_records()
+    public void U1_a_topic_whose_consumers_are_void_keeps_everything_until_an_admin_names_them()
+    {
+        Topic jobs = new("acme/jobs");
+        Raw(Second, 2, new TopicConsumers(jobs.Name, ["listed"]));
+        Raw(Acme, 3, new DirectoryTopic(jobs.Name, ["*"], ["*"]) { RetainBytes = 10 });
+        RemoveSecondAdmin();
+        Assert.True(Cluster.PolicyFor(jobs) is { RetainBytes: null, UntilDone: [] });
+
+        Change(edit => edit.KeepUntilDone(jobs.Name, []));
+        Assert.Equal(10, Cluster.PolicyFor(jobs)!.RetainBytes);
+    }
+
+    [Fact]
+    public void D2_a_stored_hold_lasts_until_an_admin_sets_another_retention()
     {
         Topic ledger = new("acme/ledger");
-        ClusterFile none = Cluster;
-        Raw(Acme, 1, new DirectoryTopic(ledger.Name, [], []) { RetainBytes = 10 });
-        ClusterFile first = Cluster;
-        Raw(Second, 2, new DirectoryTopic(ledger.Name, [], []) { RetainBytes = 100 });
+        DirectoryTopic small = new(ledger.Name, [], []) { RetainBytes = 10 };
         RetentionHolds holds = new();
+        holds.Restore(AdminPart.OfNote(AdminPart.HoldNote) with { Records = [new(small with { RetainBytes = 100 }, 0), new(small, 0)] });
 
-        holds.OnAdminsChanged(Cluster, none, [ledger]);
-        holds.OnAdminsChanged(none, first, []);
+        foreach ((DirectoryTopic entry, long kept) in new[] { (small with { Readers = ["*"] }, 100), (small with { RetainBytes = 20 }, 20), (small, 10) })
+        {
+            Change(edit => edit.SetTopic(entry));
+            holds.OnChanged(Cluster);
+            Assert.Equal(kept, holds.RetentionOf(Cluster, ledger)!.RetainBytes);
+        }
+    }
 
-        Assert.NotEqual(10, holds.RetentionOf(first, ledger)?.RetainBytes);
+    [Fact]
+    public void Messages_that_an_entry_leaves_behind_get_no_new_reader()
+    {
+        Change(edit => Array.ForEach(["acme/a", "acme/b"], name => edit.SetTopic(new(name, ["listed"], []))));
+        Refused("would fall under", edit => edit.Apply(DirectoryFile.Parse("topics: {'acme/*': {read: ['*']}}", "f"), prune: true));
+
+        Assert.Contains("admits nobody", Assert.Single(Change(edit => edit.RemoveTopic("acme/a", keepMessages: true)).Notes));
+        Assert.True(Cluster.PolicyFor(new("acme/a")) is { Readers.Count: 0, Publishers.Count: 0 });
+
+        Change(edit => edit.SetTopic(new("acme/b", [], ["*"])));
+        Change(edit => edit.RemoveTopic("acme/b", keepMessages: true));
+        Assert.Equal("*", Cluster.PolicyFor(new("acme/b"))!.Pattern);
+    }
+
+    [Theory]
+    [InlineData("reply/gone")]
+    [InlineData("gateway/gone")]
+    public void The_private_topics_of_a_client_that_left_cluster_yaml_fall_under_no_wider_entry(string name) =>
+        Assert.Null(Cluster.PolicyFor(new(name)));
+
+    [Fact]
+    public void A_name_is_not_free_while_another_organisation_grants_its_former_client_a_right()
+    {
+        Change(edit => edit.AddClient(Client("alice@acme", 8)));
+        Raw(Globex, 1, new DirectoryTopic("globex/a", [], ["alice@acme"]));
+        Change(edit => edit.RemoveClient("alice"));
+        Refused("still names the former client", edit => edit.AddClient(Client("alice@acme", 9)));
+
+        Raw(Globex, 2, new DirectoryTopic("globex/a", [], []));
+        Change(edit => edit.AddClient(Client("alice@acme", 9)));
+    }
+
+    [Theory]
+    [InlineData("acme/logs/a", true, "`bft topic add acme/logs/a --add-read listed`")]
+    [InlineData("acme/own", false, "`bft topic edit acme/own --add-publish listed`")]
+    [InlineData("group/mill@acme", true, "`bft group edit mill@acme --add-read listed`")]
+    [InlineData("inbox/admin@acme", true, "private")]
+    public void Advice_grants_one_right_in_one_topic(string topic, bool toRead, string advice)
+    {
+        Raw(Acme, 1, new DirectoryTopic("acme/logs/*", [], []), new DirectoryTopic("acme/own", [], []), new DirectoryGroup("mill@acme", []));
+
+        Assert.Contains(advice, Cluster.HowToAllow(new(topic), Listed, toRead), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void B8_an_organisations_clients_and_topics_wait_for_its_own_confirmation()
+    {
+        PublicKey alice = Keys[8].PublicKey, gus = Keys[9].PublicKey;
+        Topic ours = new("acme/a"), theirs = new("globex/a");
+        Raw(Acme, 1, Client("alice@acme", 8), new DirectoryTopic(ours.Name, ["*"], ["*"]));
+        Raw(Globex, 1, Client("gus@globex", 9), new DirectoryTopic(theirs.Name, ["*"], ["*"]), new Confirmation("globex"), new Confirmation("acme"));
+        Restore();
+
+        Assert.Equal(
+            [false, false, false, true, true],
+            new[] { (ours, alice), (theirs, alice), (ours, gus), (theirs, gus), (ours, Listed) }.Select(one => Cluster.MayRead(one.Item1, one.Item2)));
+        Assert.Contains("`bft directory confirm`", Cluster.HowToAllow(ours, gus, toRead: true), StringComparison.Ordinal);
+
+        Raw(Second, 1, new Confirmation("acme"));
+        RemoveSecondAdmin();
+        Assert.True(Cluster.MayRead(ours, alice) && Cluster.MayPublish(ours, gus));
+        Restore();
+        Assert.False(Cluster.MayRead(theirs, gus));
+    }
+
+    [Fact]
+    public void B8_a_confirmation_repeats_lost_changes_and_neither_deletes_nor_exposes_restored_messages()
+    {
+        Raw(Acme, 1, Client("alice@acme", 8), Client("bob@acme", 9), new DirectoryTopic("acme/gone", [], []), new DirectoryTopic("acme/new", [], []));
+        int restored = _records.Count;
+        Raw(Acme, 2, new Removal(EntryKind.Client, "alice@acme"), new Removal(EntryKind.Topic, "acme/gone") { HasPurged = true });
+        Raw(Acme, 3, Client("bob@acme", 10), new TopicPurge("inbox/bob@acme"), new TopicPurge("acme/new"), new DirectoryTopic("acme/new", [], ["*"]));
+        Raw(Acme, 4, new DirectoryTopic("acme/kept", [], []) { RetainAge = TimeSpan.FromDays(9) });
+        ClusterDirectory seen = Cluster.Directory;
+        _records.RemoveRange(restored, _records.Count - restored);
+        Restore();
+
+        DirectoryEdit edit = Change(edit => edit.Confirm([seen]));
+
+        Assert.Empty(edit.Purges);
+        Assert.Equal(1UL, edit.Confirmed?.Version);
+        Assert.Empty(Cluster.Directory.Clients);
+        Assert.All(["acme/gone", "acme/new"], name => Assert.False(Cluster.MayRead(new(name), Listed), name));
+        Assert.Equal(TimeSpan.FromDays(9), Cluster.PolicyFor(new("acme/kept"))!.RetainAge);
     }
 
     [Fact]
@@ -355,7 +481,7 @@ public sealed class DirectoryRulesTests
     [Fact]
     public void D1_a_failed_removal_that_arrives_late_does_not_overrule_a_later_change()
     {
-        Change(edit => edit.SetTopic(new("acme/a", [], [])));
+        Change(edit => edit.SetTopic(new("acme/a", [], ["*"])));
         DirectoryEdit failed = new(Cluster, Acme, Ed25519.Instance), later = new(Cluster, Acme, Ed25519.Instance);
         failed.RemoveTopic("acme/a", keepMessages: true);
         later.SetTopic(new("acme/a", ["*"], []));
@@ -396,6 +522,15 @@ public sealed class DirectoryRulesTests
     private static RetiredKey Retired(DirectoryClient client) => new(client.Name, client.Key, client.Proof);
 
     private string Shown() => DirectoryFileWriter.Write(Cluster.Directory, Cluster.Directory.Organisations[0]);
+
+    private void RemoveSecondAdmin() => _yaml = _yaml.Replace($", \"{Second}\"", "", StringComparison.Ordinal);
+
+    private void Restore()
+    {
+        RestoreDeclaration declaration = new(Cluster.Committee);
+        Assert.All(Keys[..3], key => Assert.True(declaration.TrySign(key)));
+        _restored = declaration.Declared;
+    }
 
     private void Raw(PublicKey admin, ulong version, params DirectoryEntry[] entries) =>
         _records.AddRange(entries.Select(entry => (admin, new DirectoryRecord(entry, version))));

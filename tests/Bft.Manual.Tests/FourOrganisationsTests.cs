@@ -44,7 +44,7 @@ public sealed class FourOrganisationsTests : IDisposable
         DirectoryClient.Sign("load@c", key, null).Proof.CopyTo(proof);
         await AsAsync("c", $$"""
             echo '{name: load, key: "{{key.PublicKey}}", proof: "c:{{Convert.ToBase64String(proof)}}"}' | bft client add --from -
-            bft topic add c/load --publish load
+            bft topic add c/load --publish load --read load
             """);
         ConcurrentQueue<ClientNotice> notices = new();
         await using BftClient unrelated = BftClient.Connect(
@@ -138,7 +138,7 @@ public sealed class FourOrganisationsTests : IDisposable
         await AsAsync("a", $"bft client rotate --from /tmp/bft-public/{name}2");
         await (afterRotation?.Invoke() ?? Task.CompletedTask);
         await AsAsync("alice", $"{Refused($"{name}1")}\nbft publish a/{name} -i {name}2 -m two");
-        await AsAsync("a", $"bft client remove {name}");
+        await AsAsync("a", $"bft client remove {name} --yes");
         await AsAsync("alice", Refused($"{name}2"));
         string read = await AsAsync("b", $"bft subscribe a/{name} -i bob --until-end");
         Assert.Equal([$"{name}@a 0:0  one", $"{name}@a 0:0  two"],

@@ -12,6 +12,8 @@ internal abstract class HostileClient(SimulatedCluster cluster, int id, string n
     private readonly Connection?[] _calls = new Connection?[cluster.Plan.AllWitnesses];
     private readonly long[] _redialAt = new long[cluster.Plan.AllWitnesses];
 
+    protected virtual ulong CounterNow => (ulong)ClockMs;
+
     public override void OnOpened(Connection connection)
     {
         if (connection.ClientState is IFrame request)
@@ -70,7 +72,7 @@ internal abstract class HostileClient(SimulatedCluster cluster, int id, string n
 
     /// <summary>A stream of its own that no witness knows yet.</summary>
     protected Branch NewStream(Topic topic, ref Lot lot) =>
-        new(new StreamHeader(Cluster.Cluster, Cluster.KeyOf(this), topic, new Incarnation((ulong)ClockMs, lot.Bits())),
+        new(new StreamHeader(Cluster.Cluster, Cluster.KeyOf(this), topic, new Incarnation(CounterNow, lot.Bits())),
             Sides.Both);
 
     protected BatchFrame Extend(Branch stream, int payloadBytes = 16)

@@ -16,6 +16,8 @@ internal abstract class DirectoryParty(SimulatedCluster cluster, int id, string 
 
     protected DirectoryWorld World => Cluster.Directory!;
 
+    protected override ulong CounterNow => Cluster.Plan.HasRestores ? Cluster.Operators.Newest.CounterAt(ClockMs) : base.CounterNow;
+
     protected bool AreChangesStored => _changes is null || Cluster.Changes.IsReadable(_changes.Batches[^1]);
 
     protected Lot NextLot() => Cluster.Simulation.Choices.Next(ChoiceStream.Directory, Id);

@@ -63,7 +63,7 @@ internal sealed class DirectoryWorld
         _withoutSecond = [first with { Admins = [first.Admins[0]] }, Organisations[1]];
 
         Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Directory, 0);
-        _startsWithout = lot.Below(3) == 0 && !cluster.Plan.HasProofs && !cluster.Plan.HasConsumers;
+        _startsWithout = lot.Below(3) == 0 && cluster.Plan is { HasProofs: false, HasConsumers: false, HasRestores: false };
         RemovesAdmin = lot.Below(3) == 0 && !cluster.Plan.HasConsumers;
         long lagMax = cluster.Plan.ChaosMilliseconds * Millisecond / 3;
         _lags = [.. Enumerable.Range(0, cluster.Plan.AllWitnesses).Select(_ => lot.Between(lagMax / 4, lagMax))];
@@ -92,9 +92,7 @@ internal sealed class DirectoryWorld
     public IEnumerable<Party> NewParties(int first) =>
     [
         new Tenant(_cluster, first, "S0", isStranger: true),
-        new AdminParty(_cluster, first + 1, "D0", isRemoved: false),
-        new AdminParty(_cluster, first + 2, "D1", RemovesAdmin),
-        new FaultyAdmin(_cluster, first + 3, "D2"),
+        .. NewAdmins(first + 1),
         .. Enumerable.Range(0, Tenants).Select(i => NewTenant(first + 1 + Admins + i, i)),
         .. _cluster.Plan.HasHostileOrganisation ? NewHostileParties(first + UsualParties) : [],
     ];
@@ -126,6 +124,21 @@ internal sealed class DirectoryWorld
         _cluster.Probe("admin key removed (D2)", admin.Id);
         _cluster.Checks.ForEach(check => check.OnAdminRemoved(admin.Id));
     }
+
+    /// <summary>The checkers of commands know nothing of lost changes, so a run with restores has only one admin at work.</summary>
+    private Party[] NewAdmins(int first) => _cluster.Plan.HasRestores
+        ?
+        [
+            new ConfirmingAdmin(_cluster, first, "D0"),
+            new Tenant(_cluster, first + 1, "D1", isStranger: false),
+            new Tenant(_cluster, first + 2, "D2", isStranger: false),
+        ]
+        :
+        [
+            new AdminParty(_cluster, first, "D0", isRemoved: false),
+            new AdminParty(_cluster, first + 1, "D1", RemovesAdmin),
+            new FaultyAdmin(_cluster, first + 2, "D2"),
+        ];
 
     private Party NewTenant(int id, int place) => _cluster.Plan.HasConsumers
         ? new ConsumerParty(_cluster, id, $"M{place}")

@@ -20,7 +20,18 @@ internal sealed class FaultyAdmin(SimulatedCluster cluster, int id, string name)
             Note("changes the directory", lot);
             DirectoryRecord[] records = [.. Enumerable.Range(0, 1 + lot.Below(8)).Select(_ => NewRecord(ref lot))];
             PurgeConsent? consent = lot.Below(4) == 0 ? ForgeConsent("b", records) : null;
-            Publish(lot.Below(8) == 0 ? "a" : "b", records, isSigned: lot.Below(8) > 0, consent);
+            DirectoryChange change = new(lot.Below(8) == 0 ? "a" : "b", ClockMs, records) { Consent = consent };
+            bool isSigned = lot.Below(8) > 0;
+
+            // D7: the witnesses refuse these records, which must not hold up the others.
+            DirectoryRecord[] foreign = [.. records.Where(record => VoidRecords.Keeps(record.Entry.Id.Kind)
+                && (change.Organisation != "b" || !new Ownership(World.Organisations).Allows(Key, [record])))];
+            if (foreign.Length > 0)
+            {
+                SendToAll(Sign(change with { Records = foreign, Consent = null }, NewStream(ClusterDirectory.Topic, ref lot), isSigned));
+            }
+
+            Publish(change with { Records = [.. records.Except(foreign)] }, isSigned);
         }
     }
 

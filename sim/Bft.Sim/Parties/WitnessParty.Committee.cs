@@ -63,6 +63,12 @@ internal partial class WitnessParty
     void IWitnessOutputs.OnCommittee(Committee committee)
     {
         Use(committee);
+        if (committee.Restores.Count > 0 && _directory is { } restored)
+        {
+            // B8: a restore changes the rights, although the directory is the same.
+            Use(restored);
+        }
+
         Cluster.Network.CloseAllOf(this);
         Array.Clear(_redialAt);
         Cluster.OnAdopted(this, committee);

@@ -19,6 +19,8 @@ internal partial class WitnessParty
         ? field ??= new DirectoryLiar(Cluster, this)
         : null;
 
+    public bool MayServe(Topic topic) => _driver.MayServe(topic);
+
     private void StartDirectory(WitnessJournal journal)
     {
         bool hasTinyShares = Cluster.Plan.HasHostileOrganisation;
@@ -59,6 +61,18 @@ internal partial class WitnessParty
         {
             ClusterFile read = File.WithOrganisations(_organisations = listed);
             _file = read.With(_directory ?? read.Directory);
+        }
+    }
+
+    /// <summary>D11: a reader seldom asks in the moment in which a witness is behind, so the checker looks at each tick.</summary>
+    private void ReportServedTopics()
+    {
+        if (Cluster.Changes.Completed.Count > 0 && Cluster.ChecksOf(this).OfType<Revocation>().FirstOrDefault() is { } check)
+        {
+            foreach (Topic topic in _store.TopicNames.Where(MayServe).Order())
+            {
+                check.OnServing(Id, topic);
+            }
         }
     }
 

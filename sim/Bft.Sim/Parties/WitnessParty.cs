@@ -191,6 +191,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         ReloadOrganisations();
         DelayDirectory();
         TickDriverIfDue();
+        ReportServedTopics();
         _scrub?.OnTick(found => Apply(new ScrubbedInput(found)));
         Tiering?.OnTick(found => Apply(new ScrubbedInput(found)));
         _testimony.OnTick();
@@ -224,7 +225,9 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                 {
                     Call = new(_users, Cluster.KeyOf(connection.Client)),
                     Present = () => File,
-                    Directory = _keeper,
+
+                    // D2: without organisations, release 0.4.0 acked anybody's change of the directory, and such ones are stored.
+                    Directory = connection.Client is Tenant && File.Ownership.Organisations is [] ? null : _keeper,
                     Space = _driver.Space,
                 };
                 _publishers.Add(connection);
@@ -459,7 +462,8 @@ internal partial class WitnessParty : Party, IWitnessOutputs
             Cluster.Simulation.Probe("retention cut", Id);
         }
 
-        if ((Cluster.Plan.TrespassPpm > 0 || connection.Client is Tenant) && connection.Client is not WitnessParty)
+        if ((Cluster.Plan.TrespassPpm > 0 || (Cluster.Directory is not null && connection.Client is Tenant or ReceiverParty))
+            && connection.Client is not WitnessParty)
         {
             Cluster.ChecksOf(this).ForEach(check => check.OnServed(Id, connection.Client.Identity, connection.Kind, frame));
         }
@@ -546,6 +550,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
             && new FetchAnswers(File, _store, Cluster.KeyOf(connection.Client), (connection.Client as WitnessParty)?.Index)
             {
                 Present = () => File,
+                MayServe = MayServe,
             }.TryAnswer(fetch, out IEnumerable<Served<IFetchReply>>? frames))
         {
             try

@@ -50,6 +50,7 @@ internal sealed class WitnessReaders(SimulatedCluster cluster, WitnessParty witn
         state.Feed = new SubscriptionFeed(witness.Store, () => witness.File, start)
         {
             Guard = new CopyGuard(witness.Store, () => witness.File, cluster.KeyOf(connection.Client)),
+            MayServe = () => witness.MayServe(start.Topic),
         };
         if (!start.WithBodies && cluster.ChecksOf(witness).OfType<WholeLists>().FirstOrDefault() is { } check)
         {

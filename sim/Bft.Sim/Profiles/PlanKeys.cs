@@ -148,8 +148,8 @@ internal static class PlanKeys
         : plan.HasPurges && !plan.HasProofs && plan.AuditEveryMilliseconds > 0 ? "hasPurges needs hasProofs, or 0 for auditEveryMilliseconds"
         : plan.HasHostileOrganisation && (plan.AdminCommands == 0 || plan.RetainBytes + (long)plan.RetainMilliseconds > 0)
             ? "hasHostileOrganisation needs adminCommands, and 0 for retainBytes and retainMilliseconds"
-        : plan.HasRestores && (plan.Changes == 0 || plan.AdminCommands + plan.AuditEveryMilliseconds + plan.LocalBytes + plan.TheftPpm > 0)
-            ? "hasRestores needs changes, and does not go with adminCommands, auditEveryMilliseconds, localBytes or theftPpm."
+        : plan.HasRestores && (plan.Changes == 0 || plan.AdminCommands > 1 || plan.AuditEveryMilliseconds + plan.LocalBytes + plan.TheftPpm > 0)
+            ? "hasRestores needs changes, and does not go with adminCommands above 1, auditEveryMilliseconds, localBytes or theftPpm."
         : plan.HasConsumers && (plan.AdminCommands == 0 || plan.HasHostileOrganisation || plan.HasProofs)
             ? "hasConsumers needs adminCommands, and false for hasHostileOrganisation and hasProofs"
         : plan.Changes > 0 && plan.Byzantine.Count > plan.FaultyMax ? $"with changes, {Byzantine} names at most f witnesses"

@@ -102,7 +102,7 @@ internal static class Profiles
 
         if (name == Restores)
         {
-            return Extras.Restores(lot, RetentionPolicies(lot, DrawSmall(lot, seed)));
+            return Extras.Restores(lot, RetentionPolicies(lot, DrawSmall(lot, seed))) with { AdminCommands = seed % 8 == 3 ? 1 : 0 };
         }
 
         if (name is not (Default or Directory))

@@ -29,7 +29,12 @@ internal static class ClusterSetup
         return [.. Enumerable.Range(0, plan.AllWitnesses).Select(witness => plan.TrespassPpm + plan.AdminCommands == 0
             ? common
             : new ClusterFile(
-                common.Genesis, common.Nonce, common.Witnesses, common.Clients, [.. access.PoliciesOf(witness, clients).Select(Retained)]))];
+                common.Genesis, common.Nonce, common.Witnesses, common.Clients, [.. PoliciesOf(witness).Select(Retained)]))];
+
+        // D2: the publishers go on when the admin is removed that has made their topic append-only.
+        IEnumerable<TopicPolicy> PoliciesOf(int witness) => plan.HasProofs
+            ? access.PoliciesOf(witness, clients).Append(common.Topics[0] with { Pattern = "topic-*" })
+            : access.PoliciesOf(witness, clients);
 
         // U3: a witness that misses a topic's entry must have a reason to delete.
         TopicPolicy Retained(TopicPolicy policy) => plan is { HasConsumers: true, RetainBytes: > 0 } ? policy with { RetainBytes = plan.RetainBytes } : policy;

@@ -35,10 +35,14 @@ internal sealed partial class SimulatedCluster
         Right[] rights =
         [
             .. from key in Directory!.Clients.Select(client => client.Key)
-               from topic in DirectoryWorld.Topics.Append(Topics[0])
+               from topic in DirectoryWorld.Topics.Concat(Topics.Take(Plan.HasProofs ? 0 : 1)) // there, cluster.yaml decides
                select new Right(key, topic, file.ClientOf(key)?.Name, file.MayPublish(topic, key), file.MayRead(topic, key)),
         ];
-        AppliedRules applied = new(organisations, tips, rights, file.Directory.NamesEverGiven());
+        AppliedRules applied = new(organisations, tips, rights, file.Directory.NamesEverGiven())
+        {
+            VoidTips = [.. file.Directory.Void.Tips],
+            Restores = file.Committee.Restores.Count,
+        };
         Checks.ForEach(check => check.OnRules(party.Id, applied));
     }
 }

@@ -123,7 +123,7 @@ internal sealed class Connection : IAsyncDisposable
 
     /// <summary>A topic that some policy covers.</summary>
     /// <exception cref="CommandException">It is no topic's name, or no policy covers it.</exception>
-    public Topic Topic(string name)
+    public Topic Topic(string name, bool toRead = true)
     {
         if (Bft.Protocol.Model.Topic.WhyIllegal(name) is { } reason)
         {
@@ -135,7 +135,7 @@ internal sealed class Connection : IAsyncDisposable
             : Cluster.Directory.IsUsed ? throw new CommandException(
                 ExitCode.Invalid,
                 $"topic '{name}' matches no entry in the directory or in cluster.yaml (entries: {PatternList()}). "
-                + Advice($"An admin adds one with `bft topic add {name}`."))
+                + Cluster.HowToAllow(topic, Client.Identity, toRead))
             : throw new CommandException(
                 ExitCode.Invalid,
                 $"topic '{name}' matches no entry under 'topics' in cluster.yaml (entries: {PatternList()}). "
@@ -147,7 +147,7 @@ internal sealed class Connection : IAsyncDisposable
     public Topic ReadableTopic(string name) =>
         Topic(name) is var topic && MayHold(cluster => cluster.MayRead(topic, Client.Identity))
         ? topic
-        : throw NotAllowed("read", topic, "read");
+        : throw NotAllowed("read", topic, toRead: true);
 
     /// <summary>The same for a name that a user has typed, which may be short as in <see cref="FullTopicName"/>.</summary>
     public Topic TopicToRead(string name) => ReadableTopic(FullTopicName(name));
@@ -170,9 +170,9 @@ internal sealed class Connection : IAsyncDisposable
     /// <summary>A topic to which this identity may publish.</summary>
     /// <exception cref="CommandException">It is not.</exception>
     public Topic WritableTopic(string name) =>
-        Topic(name) is var topic && MayHold(cluster => cluster.MayPublish(topic, Client.Identity))
+        Topic(name, toRead: false) is var topic && MayHold(cluster => cluster.MayPublish(topic, Client.Identity))
         ? topic
-        : throw NotAllowed("publish to", topic, "publish");
+        : throw NotAllowed("publish to", topic, toRead: false);
 
     /// <summary>Returns the full name of a group whose topic has a policy.</summary>
     /// <exception cref="CommandException">It has none.</exception>
@@ -227,23 +227,9 @@ internal sealed class Connection : IAsyncDisposable
         Telemetry?.Dispose();
     }
 
-    private CommandException NotAllowed(string action, Topic topic, string list)
-    {
-        string pattern = Cluster.EntryFor(topic, out PolicySource source)?.Name ?? "*";
-        string advice = topic == ClusterDirectory.Topic && Cluster.Directory.IsUsed ? Advice("Only admins change the directory.")
-            : Cluster.Directory.IsUsed && Cluster.Directory.OwnerOf(topic) is null && pattern == "*"
-            ? "No organisation owns that name. A topic's name usually begins with its organisation's, as in acme/jobs."
-            : !Cluster.Directory.IsUsed || Cluster.Directory.OwnerOf(topic) is null
-                || (source == PolicySource.File && pattern != "*")
-            ? $"Use another --identity, or add this client to the topic's '{list}' list in every copy of cluster.yaml."
-            : Advice("Use another --identity, or ask an admin for " + (source == PolicySource.Directory
-                ? $"`bft topic edit {Screen.Quoted(pattern)} --add-{list} {IdentityName}`."
-                : $"`bft topic add {Screen.Quoted(topic.Name)} --add-{list} {IdentityName}`."));
-        return new CommandException(ExitCode.Invalid, $"{IdentityName} is not allowed to {action} topic '{topic}'. {advice}");
-    }
-
-    private string Advice(string forKnownKey) => Cluster.ClientOf(Client.Identity) is not null ? forKnownKey
-        : "The witnesses do not know this key, or it was removed. An admin adds a key with `bft client add`.";
+    private CommandException NotAllowed(string action, Topic topic, bool toRead) => new(
+        ExitCode.Invalid,
+        $"{IdentityName} is not allowed to {action} topic '{topic}'. {Cluster.HowToAllow(topic, Client.Identity, toRead)} Or use another --identity.");
 
     private string PatternList() => Cluster.Topics.Count == 0 ? "none" : string.Join(", ", Cluster.Topics.Select(policy => $"\"{policy.Pattern}\""));
 

@@ -24,6 +24,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     private volatile OrderStalled? _stalledOrder;
     private int _everReached;
     private bool _wasAnswered;
+    private bool _hasToldWait;
 
     /// <summary>The settings, with the newest committee.</summary>
     public ClusterFile Cluster { get; set; } = cluster;
@@ -45,7 +46,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     public bool IsHopeless => _notAcknowledging is { IsLasting: true };
 
     /// <summary>Sentences that say why witnesses which answer certify nothing, or null if that is not known.</summary>
-    public string? KnownCause => _notAcknowledging?.Reason
+    public string? KnownCause => RestoreWait ?? _notAcknowledging?.Reason
         ?? (_holdingBack.Count >= Cluster.Committee.Size.OneCorrect
             ? "This machine's clock is more than a day ahead of the witnesses' clocks. Correct it."
             : null);
@@ -55,6 +56,10 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
 
     /// <summary>Takes the notices in place of standard error, for a command that has a log.</summary>
     public Action<LogLevel, string>? Log { get; set; }
+
+    /// <summary>B8: the sentence with which f + 1 witnesses make this client wait after a restore, or null.</summary>
+    private string? RestoreWait => Cluster.Directory.Organisations.Select(one => RightAdvice.WaitOf(one.Name)).FirstOrDefault(wait =>
+        Cluster.Witnesses.Count(witness => ProblemOf(witness).Contains(wait, StringComparison.Ordinal)) >= Cluster.Committee.Size.OneCorrect);
 
     /// <summary>On any thread.</summary>
     public void On(ClientNotice notice)
@@ -195,6 +200,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         return Answering switch
         {
             _ when _unreadable.Explain(Cluster.Committee.Size) is { } damage => new CommandException(ExitCode.UnderQuorum, damage),
+            _ when RestoreWait is { } wait => new CommandException(ExitCode.Timeout, $"{what} for {time}. {wait}"),
             0 => new CommandException(
                 ExitCode.Unreachable,
                 $"no witness could be reached within {time}. {Missing()} "
@@ -274,6 +280,11 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
             }
 
             _problems[witness] = reason;
+            if (!_hasToldWait && RestoreWait is { } wait)
+            {
+                _hasToldWait = true;
+                Note(LogLevel.Warning, wait);
+            }
         }
     }
 

@@ -118,6 +118,7 @@ internal static class RestoreCommand
         {
             session.Answer($"✓ The restore is declared, and begins epoch {epoch}. It is in {chain}.");
             session.Say($"Put that file next to every witness's cluster.yaml, as {ClusterFile.ChainFileName}, and then start the witnesses.");
+            session.Say("The clients and the retention of each organisation then wait until its admin has run `bft directory confirm`.");
         }
 
         if (!isNews)

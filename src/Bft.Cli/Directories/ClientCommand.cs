@@ -71,7 +71,7 @@ internal static class ClientCommand
             },
             new Subcommand("rotate", "Give a client a new key. It keeps its name, rights, mailbox and groups.", RotateAsync)
             {
-                Takes = [NameOrFile, From, Out, DirectoryRun.Yes, .. DirectoryRun.ToChange],
+                Takes = [NameOrFile, From, Out, .. DirectoryRun.ToChange],
                 Examples = """
                     Examples:
                       bft client rotate --from alice-new.yaml
@@ -83,10 +83,10 @@ internal static class ClientCommand
             },
             new Subcommand(
                 "remove", "Remove a client for ever, and delete its mailbox.",
-                DirectoryRun.Changing((session, edit) => edit.RemoveClient(session.Get(Name))))
+                DirectoryRun.Changing((session, edit) => edit.RemoveClient(session.Get(Name)), (session, _) => session.Get(Name)))
             {
-                Takes = [Name, DirectoryRun.Yes, .. DirectoryRun.ToChange],
-                Examples = "Examples:\n  bft client remove bob\n\nWhat the client has published stays, under its name.",
+                Takes = [Name, .. DirectoryRun.ToChange],
+                Examples = "Examples:\n  bft client remove bob\n\nIt asks first if there is mail. What the client has published stays, under its name.",
             },
         };
         HelpWithExamples.Add(command, """

@@ -21,6 +21,11 @@ internal static class DirectoryCommand
         Description = "Let the file's orders replace the present ones, and bring back ended ones. `bft directory lost` says when.",
     };
 
+    private static readonly Option<bool> DiscardLost = new("--discard-lost")
+    {
+        Description = "Repeat no lost change. Clients that were removed since the backup get their rights back.",
+    };
+
     private static readonly Option<bool> Ignored =
         new("--ignored") { Description = "Show only the records that count for nothing." };
 
@@ -47,7 +52,7 @@ internal static class DirectoryCommand
             },
             new Subcommand("apply", "Add and change the entries of a file.", ApplyAsync)
             {
-                Takes = [FileName, Prune, ReplaceOrders, DirectoryRun.Yes, .. DirectoryRun.ToChange],
+                Takes = [FileName, Prune, ReplaceOrders, .. DirectoryRun.ToChange],
                 Examples = "Examples:\n  bft directory apply acme.yaml --dry-run\n  bft directory apply acme.yaml --prune --yes",
             },
             new Subcommand("log", "Show who changed what, and which records are ignored.", LogAsync)
@@ -59,6 +64,19 @@ internal static class DirectoryCommand
             {
                 Takes = [.. DirectoryRun.ToRead],
                 Examples = "Examples:\n  bft directory lost --identity admin",
+            },
+            new Subcommand("confirm", "After a restore from backups, repeat the lost changes, and let the organisation go on.",
+                DirectoryRun.Changing(
+                    static (_, _) => { }, begin: (session, directory, stop) => directory.EditRestoredAsync(session.Get(DiscardLost), stop)))
+            {
+                Takes = [DiscardLost, .. DirectoryRun.ToChange],
+                Examples = """
+                    Examples:
+                      bft directory confirm --dry-run
+                      bft directory confirm
+
+                    It repeats what this identity had seen, so use the admin that was active last. It repeats no purge or promise.
+                    """,
             },
             new Subcommand("adopt", "Sign the other admins' entries again, before their keys are removed.",
                 DirectoryRun.Changing((_, edit) => edit.Adopt()))
@@ -91,6 +109,22 @@ internal static class DirectoryCommand
         }
 
         session.Answer(TerminalText.Lines(DirectoryFileWriter.Write(directory, shown).TrimEnd().Split('\n')));
+        WarnOfClosed([.. directory.ClosedIn(shown.Name)]);
+    }
+
+    private static void WarnOfClosed(DirectoryEntry[] closed)
+    {
+        if (closed is [])
+        {
+            return;
+        }
+
+        Session.Warn(TerminalText.Lines(
+        [
+            "warning: these entries are closed, because their last change no longer counts:",
+            .. closed.Select(entry => $"  {entry.Id.Kind.ToString().ToLowerInvariant()} {entry.Name}"),
+            "Add or remove each of them. `bft directory show --trust OLDKEY` prints a former admin's entries for `bft directory apply`.",
+        ]));
     }
 
     private static Task ApplyAsync(Session session)

@@ -23,7 +23,7 @@ internal static class DirectoryRun
 
     public static Option[] ToRead => [Options.Cluster, Options.Identity, Timeout, .. HostOptions.OfClient];
 
-    public static Option[] ToChange => [DryRun, .. ToRead];
+    public static Option[] ToChange => [DryRun, Yes, .. ToRead];
 
     public static Func<Session, Task> Reading(Action<Session, ClusterFile, PublicKey> show) => async session =>
     {
@@ -32,10 +32,11 @@ internal static class DirectoryRun
     };
 
     /// <summary>
-    /// Makes a command of a change. With <paramref name="word"/>, it asks for that word before it deletes messages.
+    /// Makes a command of a change. Before it deletes messages, it asks for <paramref name="word"/>, or else for "delete".
     /// </summary>
     public static Func<Session, Task> Changing(
-        Action<Session, DirectoryEdit> change, Func<Session, DirectoryEdit, string>? word = null, Predicate<Session>? needsAllKeys = null) =>
+        Action<Session, DirectoryEdit> change, Func<Session, DirectoryEdit, string>? word = null, Predicate<Session>? needsAllKeys = null,
+        Func<Session, ClientDirectory, CancellationToken, Task<DirectoryEdit>>? begin = null) =>
         async session =>
         {
             await using Connection connection = Open(session);
@@ -46,19 +47,27 @@ internal static class DirectoryRun
                 await ReadAsync(session, connection, directory.RefreshAsync);
             }
 
-            DirectoryEdit edit = await ReadAsync(session, connection, directory.EditAsync);
+            DirectoryEdit edit = await ReadAsync(
+                session, connection, stop => begin?.Invoke(session, directory, stop) ?? directory.EditAsync(stop));
             change(session, edit);
+            if (edit.Confirmed is null && edit.Cluster.IsWaiting(edit.Organisation.Name))
+            {
+                edit.Note(RightAdvice.WaitOf(edit.Organisation.Name));
+            }
+
             IReadOnlyList<TopicInfo> doomed = await ReadAsync(session, connection, stop => directory.PreviewAsync(edit, stop));
+            TopicInfo[] purged = [.. doomed.Where(one => edit.IsPurged(one.Topic))];
+            TopicInfo[] shortened = [.. doomed.Except(purged)];
             edit.Notes.Distinct(StringComparer.Ordinal).Take(ShownMax).ToList().ForEach(note => Session.Warn($"warning: {note}"));
             if (session.Get(DryRun))
             {
-                Show(session, connection.Cluster, edit, new DirectoryResult([.. edit.Changes, .. edit.Promises], doomed, []));
+                Show(session, connection.Cluster, edit, new DirectoryResult([.. edit.Outcome], purged, []), shortened);
                 return;
             }
 
-            if (word is not null && doomed.Count > 0 && !session.Get(Yes))
+            if (doomed.Count > 0 && !session.Get(Yes))
             {
-                await ConfirmAsync(session, doomed, word(session, edit));
+                await ConfirmAsync(session, edit, purged, shortened, word?.Invoke(session, edit) ?? "delete");
             }
 
             CommandException.ThrowIf(
@@ -68,7 +77,7 @@ internal static class DirectoryRun
             DirectoryResult result = await CallAsync(
                 session, connection, stop => directory.ApplyAsync(edit, stop),
                 "The change may still take effect. It is safe to run the command again.");
-            Show(session, connection.Cluster, edit.Applied!, result);
+            Show(session, connection.Cluster, edit.Applied!, result, shortened);
             foreach (string note in edit.Applied!.Notes.Except(shown, StringComparer.Ordinal))
             {
                 Session.Warn($"warning: {note}");
@@ -139,18 +148,23 @@ internal static class DirectoryRun
     private static OrganisationEntries? OwnEntriesOf(BftClient client) =>
         client.Cluster.Directory.EntriesOf(client.Cluster.Directory.OrganisationOf(client.Identity));
 
-    private static async Task ConfirmAsync(Session session, IReadOnlyList<TopicInfo> doomed, string word)
+    private static async Task ConfirmAsync(Session session, DirectoryEdit edit, TopicInfo[] purged, TopicInfo[] shortened, string word)
     {
-        Session.Warn(
-            TerminalText.Lines(
-                ["This deletes for ever, at all witnesses:", .. Some(doomed, topic => $"  {Describe(topic)}")]));
+        ClusterFile after = edit.Preview();
+        Session.Warn(TerminalText.Lines(
+        [
+            "This deletes for ever, at all witnesses:",
+            .. Some(purged, topic => $"  {Describe(topic)}"),
+            .. Some(shortened, topic => $"  {DescribeShortened(topic, after)}"),
+        ]));
         CommandException.ThrowIf(
             !await Question.AskForAsync(session, $"Type '{word}' to go on:", word),
             "that was not confirmed, so nothing was changed. Scripts pass --yes.");
     }
 
-    private static void Show(Session session, ClusterFile cluster, DirectoryEdit edit, DirectoryResult result)
+    private static void Show(Session session, ClusterFile cluster, DirectoryEdit edit, DirectoryResult result, TopicInfo[] shortened)
     {
+        ClusterFile after = shortened is [] ? cluster : edit.Preview();
         RevokedRight[] revoked = [.. RevokedRight.By(edit)];
         (bool isDry, int witnesses) = (session.Get(DryRun), cluster.Committee.Size.Count);
         session.Event("directoryChange", fields =>
@@ -163,6 +177,7 @@ internal static class DirectoryRun
                 fields.WriteNumber("messages", topic.Messages);
                 fields.WriteNumber("bytes", topic.Bytes);
             });
+            fields.WriteStrings("shortened", shortened.Select(topic => topic.Topic.Name));
             fields.WriteNumbers("pendingWitnesses", result.Pending.Select(witness => witness.Value));
             fields.WriteObjects("revoked", revoked, right =>
             {
@@ -176,6 +191,7 @@ internal static class DirectoryRun
             .. Some(result.Changes, entry => entry is TopicOrder order ? order.Describe(cluster.NameOf) : entry.Describe(), all: isDry),
             .. Some(revoked, right => right.Describe(), all: isDry),
             .. Some(result.Purged, topic => $"Purge {Describe(topic)}", all: isDry),
+            .. Some(shortened, topic => $"Delete from {DescribeShortened(topic, after)}", all: isDry),
             result is { Changes: [], Purged: [] } ? "There is nothing to change or delete."
             : isDry ? "Nothing was changed, because of --dry-run."
             : $"Done. {witnesses - result.Pending.Count} of {witnesses} witnesses have applied it.",
@@ -189,6 +205,10 @@ internal static class DirectoryRun
 
     private static string Describe(TopicInfo topic) =>
         $"{topic.Topic}: {Counted.Messages(topic.Messages)}, {Amounts.Size(topic.Bytes)}";
+
+    private static string DescribeShortened(TopicInfo topic, ClusterFile after) =>
+        $"{topic.Topic}: what its retention ({EntryFields.RetentionOf(after.EntryFor(topic.Topic, out _)!, after, topic.Topic)}) "
+        + $"does not keep of {Counted.Messages(topic.Messages)}, {Amounts.Size(topic.Bytes)}";
 
     private static IEnumerable<string> Some<T>(IReadOnlyList<T> items, Func<T, string> describe, bool all = false) =>
         all || items.Count <= ShownMax

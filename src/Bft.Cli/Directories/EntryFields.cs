@@ -63,10 +63,18 @@ internal static class EntryFields
     /// <summary>Returns the entries of cluster.yaml and of the directory.</summary>
     public static IEnumerable<(DirectoryTopic Entry, PolicySource Source)> TopicsOf(ClusterFile cluster) =>
         cluster.Topics.Select(listed => (cluster.EntryOf(listed), PolicySource.File))
-            .Concat(cluster.Directory.Topics.Select(topic => (topic, PolicySource.Directory)));
+            .Concat(cluster.Directory.Topics.Select(topic => (topic, PolicySource.Directory)))
+            .Concat(cluster.Directory.Organisations.SelectMany(one => cluster.Directory.ClosedIn(one.Name)).OfType<DirectoryTopic>()
+                .Select(topic => (topic, PolicySource.Closed)));
 
     public static string NameOf(PolicySource source) =>
-        source switch { PolicySource.File => "cluster.yaml", PolicySource.Directory => "directory", PolicySource.BuiltIn or _ => "built-in" };
+        source switch
+        {
+            PolicySource.File => "cluster.yaml",
+            PolicySource.Directory => "directory",
+            PolicySource.Closed => "closed",
+            PolicySource.BuiltIn or _ => "built-in",
+        };
 
     public static string SourceOf(ClusterFile cluster, ClientEntry client) =>
         NameOf(client.Organisation is null || cluster.Directory.ManagedBy(client.Key) is not null
@@ -78,7 +86,7 @@ internal static class EntryFields
 
     public static string RetentionOf(DirectoryTopic topic, ClusterFile cluster, Topic name)
     {
-        string kept = RetentionOf(topic);
+        string kept = cluster.Directory.HasVoidConsumers(topic.Name) ? "everything, until --until-done is set again" : RetentionOf(topic);
         AppendOnlyPromise? promise = cluster.PromiseOf(name);
         if (cluster.UntilDoneWords(name) is [_, ..] consumers)
         {

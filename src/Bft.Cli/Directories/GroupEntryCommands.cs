@@ -40,7 +40,7 @@ internal static class GroupEntryCommands
             "Remove a group, and delete its progress and its dead letters for ever.",
             DirectoryRun.Changing((session, edit) => edit.RemoveGroup(session.Get(Name)), (session, _) => session.Get(Name)))
         {
-            Takes = [Name, DirectoryRun.Yes, .. DirectoryRun.ToChange],
+            Takes = [Name, .. DirectoryRun.ToChange],
             Examples = "Examples:\n  bft group remove mill",
         },
     ];
@@ -97,7 +97,10 @@ internal static class GroupEntryCommands
             }
 
             IReadOnlyList<string> members = added?.Members ?? cluster.EntryFor(new Topic(BuiltInTopics.Progress + name), out _)?.Publishers ?? [];
-            table.Add(name, EntryFields.List(members), added is null ? "" : EntryFields.List(added.Readers), isActive ? $"{Amounts.Age(last)} ago" : "none");
+            string record = isActive ? $"{Amounts.Age(last)} ago"
+                : cluster.MayList(new Topic(BuiltInTopics.Progress + name), connection.Client.Identity) ? "none"
+                : "not readable";
+            table.Add(name, EntryFields.List(members), added is null ? "" : EntryFields.List(added.Readers), record);
         }
 
         table.Show(session, "There are no groups. `bft consume TOPIC --group NAME` starts one.");

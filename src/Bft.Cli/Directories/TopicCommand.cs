@@ -23,7 +23,7 @@ internal static class TopicCommand
 
     private static readonly Option<bool> Keep = new("--keep-messages")
     {
-        Description = "Remove only the entry. The messages then fall under a wider entry, if there is one.",
+        Description = "Remove only the entry. If a wider entry would show the messages to other readers, close it instead.",
     };
 
     private static readonly Option<bool> AppendOnly = new("--append-only")
@@ -58,7 +58,7 @@ internal static class TopicCommand
         Command command = new("topic", "List topics, set the rights and retention of your organisation's topics, or remove them.")
         {
             new Subcommand("add", "Add an entry for a topic, or for all topics with a prefix.",
-                DirectoryRun.Changing(Add, needsAllKeys: SetsOrder))
+                DirectoryRun.Changing(Add, WordOf, SetsOrder))
             {
                 Takes = [Name, .. Publishers.All, .. Readers.All, .. Retention, .. DirectoryRun.ToChange],
                 Examples = """
@@ -73,12 +73,13 @@ internal static class TopicCommand
                     Only one entry applies to a topic: the one with its name, or else the longest prefix. What you leave out
                     is copied from the entry that applied before. Without one, the lists are empty and everything is kept.
                     --publish and --read replace a copied list, and --add-publish and --add-read extend it.
+                    With --publish, you must also give --read, unless the copied readers are all publishers.
                     """,
             },
             new Subcommand("edit", "Change an entry. What you leave out stays as it is.",
                 DirectoryRun.Changing(Edit, WordOf, SetsOrder))
             {
-                Takes = [Name, .. Publishers.All, .. Readers.All, .. Retention, DirectoryRun.Yes, .. DirectoryRun.ToChange],
+                Takes = [Name, .. Publishers.All, .. Readers.All, .. Retention, .. DirectoryRun.ToChange],
                 Examples = "Examples:\n  bft topic edit acme/orders --add-read carol --retain-age none",
             },
             new Subcommand("list", "List the topics with their sizes, and then the entries that give them rights and retention.", ListAsync)
@@ -94,7 +95,7 @@ internal static class TopicCommand
             new Subcommand(
                 "purge", "Delete all messages of a topic for ever. Its rights stay.", DirectoryRun.Changing(Purge, WordOf))
             {
-                Takes = [Name, DirectoryRun.Yes, .. DirectoryRun.ToChange],
+                Takes = [Name, .. DirectoryRun.ToChange],
                 Examples = """
                     Examples:
                       bft topic purge acme/orders
@@ -106,7 +107,7 @@ internal static class TopicCommand
             new Subcommand("remove", "Remove an entry, and delete the messages of its topics for ever.",
                 DirectoryRun.Changing(Remove, WordOf))
             {
-                Takes = [Name, Keep, DirectoryRun.Yes, .. DirectoryRun.ToChange],
+                Takes = [Name, Keep, .. DirectoryRun.ToChange],
                 Examples = "Examples:\n  bft topic remove acme/orders",
             },
         };
@@ -126,7 +127,12 @@ internal static class TopicCommand
     private static void Add(Session session, DirectoryEdit edit)
     {
         (string name, DirectoryTopic? known) = (session.Get(Name), edit.FindTopic(session.Get(Name)));
-        DirectoryTopic wider = edit.Cluster.EntryFor(TopicOf(session), out _) ?? new DirectoryTopic(name, [], []);
+        DirectoryTopic wider = edit.Cluster.EntryFor(TopicOf(session), out PolicySource source) ?? new DirectoryTopic(name, [], []);
+        if (known is null)
+        {
+            RequireReaders(session, edit, wider, source);
+        }
+
         bool isPromised = session.Get(AppendOnly) || edit.Cluster.EnforcedPromiseOf(TopicOf(session)) is not null;
         Set(session, edit, known ?? (isPromised ? new DirectoryTopic(name, wider.Publishers, wider.Readers) : wider with { Name = name }));
         if (known is null && !session.Has(UntilDone) && !BuiltInTopics.Includes(name))
@@ -136,8 +142,25 @@ internal static class TopicCommand
         }
 
         CommandException.ThrowIf(
-            known is not null && edit.Changes.Count > 0,
+            known is not (null or { Publishers: [], Readers: [] }) && edit.Changes.Count > 0,
             $"the entry '{name}' exists already. `bft topic edit` changes it.", ExitCode.Invalid);
+    }
+
+    /// <summary>An admin that names a topic's publishers may take it for private, so it must not get other readers unasked.</summary>
+    private static void RequireReaders(Session session, DirectoryEdit edit, DirectoryTopic wider, PolicySource source)
+    {
+        bool isPrivate = source == PolicySource.BuiltIn && !wider.Readers.Contains(EntryReader.AllClients, StringComparer.Ordinal);
+        if (!session.Has(Publishers.Set) || session.Has(Readers.Set) || isPrivate)
+        {
+            return;
+        }
+
+        IEnumerable<string> copied = Readers.Apply(session, edit, wider.Readers).Intersect(wider.Readers, StringComparer.Ordinal);
+        string[] others = [.. DirectoryNames.Beyond(copied, Publishers.Apply(session, edit, wider.Publishers))];
+        CommandException.ThrowIf(
+            others.Length > 0,
+            $"'{session.Get(Name)}' would be readable by {EntryFields.List(others)}, as under the entry '{wider.Name}'. Name its "
+            + $"readers with --read. To keep those, pass --read {RightAdvice.ShellWord(string.Join(',', wider.Readers))}.");
     }
 
     private static void Edit(Session session, DirectoryEdit edit) => Set(session, edit, edit.FindTopic(session.Get(Name))

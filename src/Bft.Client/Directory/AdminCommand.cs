@@ -47,7 +47,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
             {
                 RequireWon();
                 _asked.Applied = _edit;
-                return new DirectoryResult([.. published, .. _edit.Promises], [.. _purged.DistinctBy(one => one.Topic)], _pending!);
+                return new DirectoryResult([.. _edit.Outcome], [.. _purged.DistinctBy(one => one.Topic)], _pending!);
             }
         }
 
@@ -86,6 +86,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
             await PublishAsync([.. kind]).ConfigureAwait(false);
         }
 
+        await PublishAsync(_edit.Confirmed is { } confirmation ? [confirmation] : []).ConfigureAwait(false);
         _pending ??= await ConfirmAsync([], []).ConfigureAwait(false);
         foreach (TopicPromise promise in _edit.Promises)
         {

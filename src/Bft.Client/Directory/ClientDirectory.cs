@@ -158,7 +158,8 @@ public sealed class ClientDirectory
     }
 
     /// <summary>
-    /// Checks an edit against the organisation's limits, and returns the topics whose messages it would delete.
+    /// Checks an edit against the organisation's limits, and returns the topics in which it would delete messages, by a
+    /// purge or by a shorter retention.
     /// </summary>
     /// <exception cref="DirectoryException">The edit exceeds a limit.</exception>
     /// <inheritdoc cref="RefreshAsync" path="/exception"/>
@@ -167,7 +168,33 @@ public sealed class ClientDirectory
         ArgumentNullException.ThrowIfNull(edit);
         _ = edit.ToRecords();
         await CheckNamesAsync(edit, cancellationToken).ConfigureAwait(false);
-        return await FindAsync(edit, edit.Purges, cancellationToken).ConfigureAwait(false);
+        TopicInfo[] purged = await FindAsync(edit, edit.Purges, cancellationToken).ConfigureAwait(false);
+        List<TopicInfo> shortened = await new RetentionPreview(_client, edit).FindAsync(cancellationToken).ConfigureAwait(false);
+        return [.. purged.UnionBy(shortened, one => one.Topic)];
+    }
+
+    /// <summary>
+    /// Begins the edit that ends the organisation's wait after a restore from backups. It first repeats the lost changes
+    /// that this client had seen, except purges and promises. The edit is empty if the organisation does not wait.
+    /// </summary>
+    /// <param name="discardLost">Repeats nothing, so that the directory counts as it was restored.</param>
+    /// <param name="cancellationToken">Ends the wait for the witnesses.</param>
+    /// <exception cref="DirectoryException">The key is no admin, or the client has no copy from before the restore to compare with.</exception>
+    /// <inheritdoc cref="RefreshAsync" path="/exception"/>
+    public async Task<DirectoryEdit> EditRestoredAsync(bool discardLost = false, CancellationToken cancellationToken = default)
+    {
+        DirectoryEdit edit = await EditAsync(cancellationToken).ConfigureAwait(false);
+        ClusterDirectory[] earlier = discardLost ? [] : [.. CopiesSinceConfirmation(edit.Organisation.Name)];
+        bool hasRecords = edit.Cluster.Directory.EntriesOf(edit.Organisation.Name) is { Records.Count: > 0 };
+        if (earlier is [] && hasRecords && !discardLost && edit.Cluster.IsWaiting(edit.Organisation.Name))
+        {
+            throw new DirectoryException(
+                "This identity has no copy of the directory from before the restore, so it cannot tell what is lost. Use the "
+                + "folder of an admin that was active then. Or correct what `bft directory show` prints, and pass --discard-lost.");
+        }
+
+        edit.Confirm(earlier);
+        return edit;
     }
 
     internal async Task<TopicInfo[]> FindAsync(
@@ -215,11 +242,30 @@ public sealed class ClientDirectory
         ArgumentNullException.ThrowIfNull(edit);
         await CheckNamesAsync(edit, cancellationToken).ConfigureAwait(false);
         AdminLease lease = new(_client.Committees);
-        AdminHost host = new(_client, lease, cancellationToken) { HasChanges = edit.Changes.Count > 0 };
+        AdminHost host = new(_client, lease, cancellationToken) { HasChanges = edit.Changes.Count > 0 || edit.Confirmed is not null };
         await using (lease.ConfigureAwait(false))
         await using (host.ConfigureAwait(false))
         {
             return await new AdminCommand(host, edit).RunAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>B8: an earlier confirmation has decided about all that was lost before it.</summary>
+    private IEnumerable<ClusterDirectory> CopiesSinceConfirmation(string organisation)
+    {
+        Committee committee = _client.Cluster.Committee;
+        for (int era = committee.Restores.Count - 1; era >= 0; era--)
+        {
+            if (Follower.LoadCopy(era)?.State.Evaluate() is not { } copy)
+            {
+                continue;
+            }
+
+            yield return copy;
+            if (era == 0 || copy.ConfirmedBy(organisation) >= (ulong)committee.At(committee.Restores[era - 1])!.EraToConfirm)
+            {
+                yield break;
+            }
         }
     }
 

@@ -29,6 +29,10 @@ internal sealed class DirectoryCopy
 
     public Cursor Cursor { get; private set; } = new(ClusterDirectory.Topic);
 
+    /// <summary>D2, D6: false if an earlier release has passed over records that have an effect now.</summary>
+    public bool IsWhole =>
+        !State.IsOutdated && !Cursor.Positions.Keys.Except(State.Tips.Concat(State.Void.Tips).Select(tip => tip.Stream)).Any();
+
     public static DirectoryCopy? Load(string path, Committee committee)
     {
         try
@@ -83,6 +87,6 @@ internal sealed class DirectoryCopy
             }
         }
 
-        return copy.State.IsOutdated ? null : copy;
+        return copy;
     }
 }

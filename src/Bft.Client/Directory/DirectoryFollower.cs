@@ -71,7 +71,7 @@ internal sealed class DirectoryFollower
     /// <summary>Ends after the client was disposed.</summary>
     public Task Following => Volatile.Read(ref _following);
 
-    private bool IsCopyOutdated => _copy.Era != _client.Cluster.Committee.Restores.Count;
+    private bool IsCopyOutdated => _copy.Era != _client.Cluster.Committee.Restores.Count || !_copy.IsWhole;
 
     public DirectoryCopy? LoadCopy(int era) => PathOf(era) is { } path ? DirectoryCopy.Load(path, _client.Cluster.Committee) : null;
 
@@ -214,7 +214,7 @@ internal sealed class DirectoryFollower
         Ownership ownership = copy.State.Ownership;
         foreach (StreamInfo stream in await _client.GetStreamsAsync(ClusterDirectory.Topic, null, cancellationToken).ConfigureAwait(false))
         {
-            if (ownership.ManagedBy(stream.Publisher) != ownership.ManagedBy(_client.Identity))
+            if (ownership.ManagedBy(stream.Publisher) is { } other && other != ownership.ManagedBy(_client.Identity))
             {
                 start.Set(stream.Stream, end.PositionOf(stream.Stream));
             }
@@ -265,7 +265,7 @@ internal sealed class DirectoryFollower
         while (IsCopyOutdated
             || (ownership.Organisations.Count > 0 && !await ReadAsync(_copy, null, cancellationToken, onlyOwn).ConfigureAwait(false)))
         {
-            // The cluster's data was reset or restored.
+            // The cluster's data was reset or restored, or the saved copy lacks records.
             _copy = new DirectoryCopy(_client.Cluster.Committee, ownership);
         }
 

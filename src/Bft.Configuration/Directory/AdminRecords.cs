@@ -69,8 +69,9 @@ internal sealed class AdminRecords(string organisation)
         }
     }
 
-    public IEnumerable<DirectoryRecord> Allowed(Ownership ownership, Organisation own) =>
-        _records.Values.Where(one => one.IsAllowed ??= ownership.WhyNot(own, one.Record.Entry) is null).Select(one => one.Record);
+    /// <summary>D3: returns the records that are within the organisation's names, or else the others.</summary>
+    public IEnumerable<DirectoryRecord> Where(bool isAllowed, Ownership ownership, Organisation own) => _records.Values
+        .Where(one => (one.IsAllowed ??= ownership.WhyNot(own, one.Record.Entry) is null) == isAllowed).Select(one => one.Record);
 
     public void ForgetJudgements()
     {
@@ -153,6 +154,7 @@ internal sealed record AdminPart(
     public const byte HoldNote = 129;
     public const byte PromiseNote = 130;
     public const byte ConsentNote = 131;
+    public const byte VoidNote = 132;
 
     /// <summary>The directory format that the party understood when it read the records.</summary>
     public byte Format { get; init; } = DirectoryCodec.Format;

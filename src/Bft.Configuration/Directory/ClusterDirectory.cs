@@ -33,6 +33,11 @@ public sealed class ClusterDirectory
 
     internal Promises Promises { get; init; } = Promises.None;
 
+    internal VoidRecords Void { get; init; } = VoidRecords.None;
+
+    /// <summary>D2: whether it has a say in the policies. Void records have one even if no organisation is left.</summary>
+    internal bool Applies => IsUsed || !Void.Newest.IsEmpty;
+
     /// <summary>Whether it was read from an export which proves that there are earlier batches.</summary>
     internal bool LacksHistory { get; set; }
 
@@ -58,6 +63,9 @@ public sealed class ClusterDirectory
 
     internal OrganisationEntries? EntriesOf(string? organisation) =>
         organisation is null ? null : _entries.GetValueOrDefault(organisation);
+
+    internal ClusterDirectory With(Organisation organisation, OrganisationEntries entries) =>
+        new(Ownership, new(_entries, StringComparer.Ordinal) { [organisation.Name] = entries }) { Promises = Promises, Void = Void };
 
     internal KeyClaim? ClaimOf(PublicKey key)
     {
@@ -100,6 +108,49 @@ public sealed class ClusterDirectory
 
     internal DirectoryGroup? GroupOf(string name) =>
         EntriesOf(Ownership.OwnerOf(BuiltInTopics.Progress + name)?.Name)?.Find(EntryKind.Group, name) as DirectoryGroup;
+
+    /// <summary>D2, D3: returns the newest record's entry if that does not count, and so closes its name. Otherwise null.</summary>
+    internal DirectoryEntry? ClosedAs(EntryId id)
+    {
+        OrganisationEntries? entries = EntriesOf(OwnerOf(id));
+        if (entries is not null && entries.Records.TryGetValue(id, out SignedRecord present))
+        {
+            return entries.Excess.Contains(id) ? present.Record.Entry : null;
+        }
+
+        return Void.Newest.GetValueOrDefault(id)?.Entry;
+    }
+
+    /// <summary>D2: returns the entries of an organisation that wait for a present admin's decision.</summary>
+    internal IEnumerable<DirectoryEntry> ClosedIn(string organisation) => Void.Newest.Keys.Where(id => OwnerOf(id) == organisation)
+        .Select(ClosedAs).OfType<DirectoryEntry>().Where(entry => entry is not (Removal or Confirmation or TopicConsumers { Consumers: [] }))
+        .OrderBy(entry => entry.Id.Kind).ThenBy(entry => entry.Name, StringComparer.Ordinal);
+
+    /// <summary>U1: tells whether the record that names an entry's consumers is void.</summary>
+    internal bool HasVoidConsumers(string pattern) =>
+        !Void.Newest.IsEmpty && ClosedAs(new(EntryKind.Consumers, pattern)) is TopicConsumers { Consumers: [_, ..] };
+
+    /// <summary>Returns the entry with the topic's name, or else the one with its longest prefix. It may be a closed one.</summary>
+    internal DirectoryTopic? TopicFor(string topic)
+    {
+        OrganisationEntries? entries = EntriesOf(Ownership.OwnerOf(topic)?.Name);
+        DirectoryTopic? counting = entries?.TopicFor(topic);
+        if (Void.Newest.IsEmpty && entries is not { Excess.Count: > 0 })
+        {
+            return counting;
+        }
+
+        string? closed = TopicPatterns.Matching(topic).TakeWhile(pattern => pattern != counting?.Name)
+            .FirstOrDefault(pattern => ClosedAs(new(EntryKind.Topic, pattern)) is not null);
+        return closed is null ? counting : DirectoryTopic.Closed(closed);
+    }
+
+    /// <summary>B8: returns the number of restores that an organisation has confirmed. That outlives the admin's key.</summary>
+    internal ulong ConfirmedBy(string organisation)
+    {
+        EntryId id = new(EntryKind.Confirmation, organisation);
+        return Math.Max(Void.VersionOf(id), EntriesOf(organisation)?.Records.GetValueOrDefault(id).Record?.Version ?? 0);
+    }
 
     /// <summary>O1: an order counts only beside its topic's own entry, so that <c>topicsMax</c> bounds the orders too.</summary>
     /// <remarks>An append-only topic has only the order that its promise names.</remarks>
@@ -144,6 +195,13 @@ public sealed class ClusterDirectory
         : entry is DirectoryClient client && ClaimOf(client.Key) is { Name: null }
             ? read with { Problem = "The key has signed for several names." }
         : read;
+
+    private string? OwnerOf(EntryId id) => id.Kind switch
+    {
+        EntryKind.Client => DirectoryNames.OrganisationOf(id.Name),
+        EntryKind.Group => Ownership.OwnerOf(BuiltInTopics.Progress + id.Name)?.Name,
+        _ => Ownership.OwnerOf(id.Name)?.Name,
+    };
 
     private IEnumerable<T> All<T>()
         where T : DirectoryEntry =>

@@ -127,6 +127,7 @@ internal static class DirectoryCodec
             EntryKind.RetiredKey => new RetiredKey(name, reader.PublicKey(), reader.Signature()),
             EntryKind.Purge => new TopicPurge(name),
             EntryKind.Closing => new TopicClosing(name),
+            EntryKind.Confirmation => new Confirmation(name),
             EntryKind.Promise => new TopicPromise(name, new AppendOnlyPromise(version, ReadAge(ref reader)))
             {
                 Order = BuiltInTopics.OrderedBy(name) is null ? default : reader.Digest(),

@@ -27,7 +27,7 @@ public sealed partial class DirectoryEdit
         return [.. Changes.OrderBy(entry => entry is not (RetiredKey or Removal))
             .ThenBy(entry => entry is not TopicSubjects) // A worker with subjects stops while its group is named without them.
             .ThenBy(entry => entry is not TopicConsumers) // U1: no new retention may apply before its consumers do.
-            .Select(entry => new DirectoryRecord(entry, BaseVersion(nowMs) + 1))];
+            .Select(entry => new DirectoryRecord(entry, BaseVersion(entry, nowMs) + 1))];
     }
 
     /// <summary>
@@ -51,7 +51,7 @@ public sealed partial class DirectoryEdit
         // A client's removal has the version of a change from the same base, and so wins over it.
         DirectoryRecord[] RecordsOf(IEnumerable<DirectoryEntry> entries, ulong step) =>
             [.. entries.Select(
-                entry => new DirectoryRecord(entry, BaseVersion(nowMs) + (entry is Removal ? Math.Max(step, 2) : step)))];
+                entry => new DirectoryRecord(entry, BaseVersion(entry, nowMs) + (entry is Removal ? Math.Max(step, 2) : step)))];
     }
 
     /// <summary>Divides records into the changes that carry them.</summary>
@@ -107,13 +107,18 @@ public sealed partial class DirectoryEdit
     /// there, but that must not hold up the end of another key's rights.
     /// </summary>
     internal bool NeedsWholeDirectory => UnknownNames is not null
-        && (UnknownNames.Count > 0 || (_newKeys.Count > 0 && !Changes.Any(entry => entry is RetiredKey)));
+        && (UnknownNames.Count + _reusedNames.Count > 0 || (_newKeys.Count > 0 && !Changes.Any(entry => entry is RetiredKey)));
 
     internal void CheckAgainst(ClusterFile whole)
     {
         if (UnknownNames?.Find(name => whole.ClientWithName(name) is null) is { } unknown)
         {
             throw NoSuchName(unknown);
+        }
+
+        foreach (string name in _reusedNames)
+        {
+            RequireNoForeignRight(whole, name);
         }
 
         foreach ((PublicKey key, string name) in _newKeys)
@@ -154,7 +159,10 @@ public sealed partial class DirectoryEdit
     /// <summary>D1: the clock puts an edit above an earlier one that has failed, and that may yet take effect.</summary>
     private ulong BaseVersion(long nowMs) => Math.Max(_before.Version, (ulong)Math.Max(0, nowMs));
 
-    private bool IsPurged(Topic topic) =>
+    /// <summary>D2: a decision about a closed entry must get above the void record.</summary>
+    private ulong BaseVersion(DirectoryEntry entry, long nowMs) => Math.Max(BaseVersion(nowMs), Cluster.Directory.Void.VersionOf(entry.Id));
+
+    internal bool IsPurged(Topic topic) =>
         _purges.Exists(purge => TopicPatterns.Covers(purge.Pattern, topic.Name) && purge.Includes(topic));
 
     private string? WhyTooShort(DirectoryTopic entry) => Cluster.EnforcedPromiseOf(new Topic(entry.Name)) is { } promise
@@ -180,6 +188,8 @@ public sealed partial class DirectoryEdit
 
     private DirectoryEntry? Find(EntryId id) => _changes.TryGetValue(id, out DirectoryEntry? changed) ? changed : Before(id);
 
+    private DirectoryEntry? FindOrClosed(EntryId id) => Find(id) ?? Cluster.Directory.ClosedAs(id);
+
     private void Put(DirectoryEntry entry)
     {
         Refuse(WhyNot(entry));
@@ -195,7 +205,8 @@ public sealed partial class DirectoryEdit
         }
     }
 
-    private void SetClient(DirectoryClient client)
+    /// <summary>With <paramref name="isNew"/>, another key under a closed name is another client, and no rotation.</summary>
+    private void SetClient(DirectoryClient client, bool isNew = false)
     {
         Refuse(WhyNot(client) ?? WhyNotItsKey(client, client.Key));
         Refuse(Find(new(EntryKind.RetiredKey, client.Name, client.Key)) is null ? null
@@ -205,22 +216,40 @@ public sealed partial class DirectoryEdit
             && Cluster.ClientWithName(DirectoryNames.ShortOf(client.Name)) is null
             ? null
             : $"cluster.yaml already lists a client named {DirectoryNames.ShortOf(client.Name)}. Choose another name.");
-        if (old is null && Before(client.Id) is Removal)
+        bool wasOther = Before(client.Id) is Removal || (isNew && Before(client.Id) is null
+            && Cluster.Directory.ClosedAs(client.Id) is { } closed && (closed as DirectoryClient)?.Key != client.Key);
+        if (old is null && wasOther)
         {
             // An interrupted removal may have left rights and mail, which a new client of that name must not inherit.
             Unlist(client.Name);
+            RequireNoForeignRight(Cluster, client.Name);
+            _reusedNames.Add(client.Name);
         }
 
-        if (Find(client.Id) is Removal)
+        if (Find(client.Id) is Removal || (old is null && wasOther))
         {
             _purges.AddRange(BuiltInTopics.OfClient(client.Name).Select(name =>
-                new PurgeRequest(name, _ => true) { IsFirst = Before(client.Id) is Removal, IncludesEmpty = true }));
+                new PurgeRequest(name, _ => true) { IsFirst = wasOther, IncludesEmpty = true }));
         }
 
         Retire(old?.Key == client.Key ? null : old);
         Put(client);
         _newKeys[client.Key] = client.Name;
-        _replay.Add(later => later.SetClient(EntryMerge.Of(old, client, later.FindClient(client.Name))));
+        _replay.Add(later => later.SetClient(EntryMerge.Of(old, client, later.FindClient(client.Name)), isNew));
+    }
+
+    /// <summary>Only its owner can take a former client out of an entry, so the name is not free before that.</summary>
+    private void RequireNoForeignRight(ClusterFile cluster, string client)
+    {
+        foreach (Organisation other in cluster.Directory.Organisations.Where(one => one.Name != Organisation.Name))
+        {
+            if (cluster.Directory.EntriesOf(other.Name)?.Entries
+                .FirstOrDefault(entry => ListsOf(entry).Contains(client, StringComparer.Ordinal)) is { } naming)
+            {
+                Refuse($"The entry '{naming.Name}' of {other.Name} still names the former client {client}, whose rights a new one "
+                    + $"must not inherit. Choose another name, or ask an admin of {other.Name} to take it out.");
+            }
+        }
     }
 
     private void Unlist(string client)
@@ -272,7 +301,7 @@ public sealed partial class DirectoryEdit
     private void RemoveTopic(string pattern, string[] spared, Predicate<Topic>? wasShown = null)
     {
         Refuse(WhyNot(new Removal(EntryKind.Topic, pattern)));
-        DirectoryEntry known = Find(new(EntryKind.Topic, pattern)) ?? throw new DirectoryException(
+        DirectoryEntry known = FindOrClosed(new(EntryKind.Topic, pattern)) ?? throw new DirectoryException(
             $"The directory has no entry '{pattern}'. To delete the messages of a topic that has none, purge it.");
         Put(known as Removal ?? new Removal(EntryKind.Topic, pattern) { HasPurged = !IsSpared(pattern) });
         _replay.Add(later => later.RemoveAgain(known, () => later.RemoveTopic(pattern, spared, Includes)));
@@ -289,7 +318,7 @@ public sealed partial class DirectoryEdit
         }
 
         bool Includes(Topic topic) =>
-            Cluster.EntryFor(topic, out PolicySource source)?.Name == pattern && source == PolicySource.Directory
+            Cluster.EntryFor(topic, out PolicySource source)?.Name == pattern && source is PolicySource.Directory or PolicySource.Closed
             && !IsSpared(topic.Name) && wasShown?.Invoke(topic) != false;
 
         bool IsSpared(string name) => spared.Any(other => TopicPatterns.Covers(other, name));
@@ -323,7 +352,7 @@ public sealed partial class DirectoryEdit
         _closed.UnionWith([known.Id, .. topics.Select(name => new EntryId(EntryKind.Topic, name))]);
         foreach (string name in topics)
         {
-            if (FindTopic(name) is not null)
+            if (FindOrClosed(new(EntryKind.Topic, name)) is DirectoryTopic)
             {
                 Put(new Removal(EntryKind.Topic, name));
             }

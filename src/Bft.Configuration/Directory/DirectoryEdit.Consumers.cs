@@ -15,7 +15,7 @@ public sealed partial class DirectoryEdit
     internal void SetConsumers(string pattern, IReadOnlyList<string> before, IReadOnlyList<string> after)
     {
         Refuse(after.Count > TopicConsumers.CountMax ? $"A topic can name at most {TopicConsumers.CountMax} consumers." : null);
-        if (before.SequenceEqual(after, StringComparer.Ordinal))
+        if (before.SequenceEqual(after, StringComparer.Ordinal) && !Cluster.Directory.HasVoidConsumers(pattern))
         {
             return;
         }

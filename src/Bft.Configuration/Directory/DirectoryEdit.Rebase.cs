@@ -44,7 +44,7 @@ public sealed partial class DirectoryEdit
     /// <summary>Repeats a removal, unless its name has been given to something else meanwhile.</summary>
     private void RemoveAgain(DirectoryEntry known, Action remove)
     {
-        DirectoryEntry? present = Find(known.Id);
+        DirectoryEntry? present = FindOrClosed(known.Id);
         if (present is not Removal && (known is Removal || (present as DirectoryClient)?.Key != (known as DirectoryClient)?.Key))
         {
             throw EntryMerge.ConflictIn(known);

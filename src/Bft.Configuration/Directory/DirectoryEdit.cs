@@ -20,6 +20,7 @@ public sealed partial class DirectoryEdit
     private readonly OrganisationEntries _before;
     private readonly OrderedDictionary<EntryId, DirectoryEntry> _changes = [];
     private readonly Dictionary<PublicKey, string> _newKeys = [];
+    private readonly List<string> _reusedNames = [];
     private readonly List<PurgeRequest> _purges = [];
     private readonly List<TopicPromise> _promises = [];
     private readonly List<string> _notes = [];
@@ -69,6 +70,12 @@ public sealed partial class DirectoryEdit
     /// <summary>Closings and purges, which delete nothing more. They tell clients which of their state is of no use.</summary>
     internal DirectoryRecord[] AdoptedCounters { get; private set; } = [];
 
+    /// <summary>B8: the record that ends the organisation's wait. It is published last.</summary>
+    internal DirectoryRecord? Confirmed { get; private set; }
+
+    /// <summary>The changes, the promises and the confirmation.</summary>
+    internal IEnumerable<DirectoryEntry> Outcome => Changes.Concat(_promises).Concat(Confirmed is null ? [] : [Confirmed.Entry]);
+
     private IEnumerable<DirectoryEntry> Entries =>
         _before.Records.Where(pair => !_changes.ContainsKey(pair.Key)).Select(pair => pair.Value.Record.Entry)
             .Concat(_changes.Values);
@@ -89,7 +96,7 @@ public sealed partial class DirectoryEdit
         Refuse(FindClient(client.Name) is { } other && other.Key != client.Key
             ? $"The client {other.Name} exists already, with another key. Rotate its key, or choose another name."
             : null);
-        SetClient(client);
+        SetClient(client, isNew: true);
     }
 
     /// <summary>
@@ -106,7 +113,7 @@ public sealed partial class DirectoryEdit
     /// </summary>
     public void RemoveClient(string name)
     {
-        DirectoryEntry known = Find(new(EntryKind.Client, Full(name))) ?? throw NoClient(name);
+        DirectoryEntry known = FindOrClosed(new(EntryKind.Client, Full(name))) ?? throw NoClient(name);
         Retire(known as DirectoryClient);
         RemoveWithTopics(known, BuiltInTopics.OfClient(known.Name));
         Unlist(known.Name);
@@ -161,9 +168,21 @@ public sealed partial class DirectoryEdit
 
     /// <summary>Removes an entry, and purges the topics to which it applied.</summary>
     /// <param name="pattern">The entry's name or pattern.</param>
-    /// <param name="keepMessages">Purges nothing. The topics then fall under a wider entry, if there is one.</param>
-    public void RemoveTopic(string pattern, bool keepMessages = false) =>
-        RemoveTopic(pattern, spared: keepMessages ? [pattern] : []);
+    /// <param name="keepMessages">
+    /// Purges nothing. If a wider entry would then show the messages to other readers, the entry stays, and admits nobody.
+    /// </param>
+    public void RemoveTopic(string pattern, bool keepMessages = false)
+    {
+        if (!keepMessages || FindOrClosed(new(EntryKind.Topic, pattern)) is not DirectoryTopic known || WhyExposed([known]) is not { } why)
+        {
+            RemoveTopic(pattern, spared: keepMessages ? [pattern] : []);
+            return;
+        }
+
+        SetTopic(new DirectoryTopic(pattern, [], []));
+        SetConsumers(pattern, ConsumersOf(pattern), []);
+        Note($"{why} So the entry stays, and admits nobody. `bft topic edit` opens it, and `bft topic remove` deletes the messages.");
+    }
 
     /// <summary>Deletes all messages of a topic, or of the organisation's topics with a prefix. Their rights stay.</summary>
     public void PurgeTopic(string pattern)
@@ -196,7 +215,7 @@ public sealed partial class DirectoryEdit
     /// <summary>Removes a group, and purges its progress and its dead letters.</summary>
     public void RemoveGroup(string name)
     {
-        DirectoryEntry known = Find(new(EntryKind.Group, GroupName(name)))
+        DirectoryEntry known = FindOrClosed(new(EntryKind.Group, GroupName(name)))
             ?? throw new DirectoryException($"{Organisation.Name} has no group '{name}' in the directory.");
         RemoveWithTopics(known, BuiltInTopics.OfGroup(known.Name));
         RemoveConsumer(BuiltInTopics.Progress + known.Name);
@@ -223,17 +242,23 @@ public sealed partial class DirectoryEdit
             [.. file.Entries.OfType<DirectoryTopic>().Where(topic => Before(topic.Id) is not DirectoryTopic)
                 .Select(topic => topic.Name)];
         Each<DirectoryTopic>(unlisted, topic => RemoveTopic(topic.Name, added));
+        DirectoryTopic[] moved = [.. unlisted.OfType<DirectoryTopic>().Where(topic => !_closed.Contains(topic.Id))];
         if (prune)
         {
             PurgeLeftMail();
         }
 
         Each<RetiredKey>(file.Entries, SetRetired);
-        Each<DirectoryClient>(file.Entries, SetClient);
+        Each<DirectoryClient>(file.Entries, client => SetClient(client));
         Each<DirectoryTopic>(file.Entries, SetTopic);
         Each<DirectoryGroup>(file.Entries, SetGroup);
         Each<DirectoryTopic>(file.Entries, topic => KeepUntilDone(topic.Name, file.Consumers.GetValueOrDefault(topic.Name, [])));
         Each<TopicOrder>(file.Orders, ContinueOrder);
+        if (moved is not [] && WhyExposed(moved) is { } exposed)
+        {
+            Refuse($"{exposed} Keep the entry in the file. To open its messages, give it those readers first.");
+        }
+
         foreach (RetiredKey retired in file.Entries.OfType<RetiredKey>().Where(retired => Before(retired.Id) is null))
         {
             NoteRetiredOrderer(retired, "The file retires it. To keep it, move its line from retiredKeys to clients.");
@@ -241,6 +266,23 @@ public sealed partial class DirectoryEdit
 
         static void Each<T>(IEnumerable<DirectoryEntry> entries, Action<T> change) =>
             entries.OfType<T>().ToList().ForEach(change);
+    }
+
+    /// <summary>B8: repeats what a restore has lost, as far as that deletes nothing, and then ends the organisation's wait.</summary>
+    /// <param name="earlier">The copies of the directory from before the restore, the newest first.</param>
+    internal void Confirm(IReadOnlyList<ClusterDirectory> earlier)
+    {
+        if (!Cluster.IsWaiting(Organisation.Name))
+        {
+            return;
+        }
+
+        // Another command may repeat some of it meanwhile, so a rebase compares the copies again.
+        int replayed = _replay.Count;
+        LostChanges.Repeat(this, earlier);
+        Confirmed = new DirectoryRecord(new Confirmation(Organisation.Name), (ulong)Cluster.Committee.Restores.Count);
+        _replay.RemoveRange(replayed, _replay.Count - replayed);
+        _replay.Add(later => later.Confirm(earlier));
     }
 
     /// <summary>
@@ -258,6 +300,55 @@ public sealed partial class DirectoryEdit
         }
 
         _replay.Add(later => later.Adopt());
+    }
+
+    /// <summary>Returns the settings as they will be once the changes are in force, and these entries are gone.</summary>
+    internal ClusterFile Preview(params IEnumerable<DirectoryEntry> without)
+    {
+        IEnumerable<DirectoryRecord> changes = Changes.Select(entry => new DirectoryRecord(entry, _before.Version + 1))
+            .Concat(without.Select(entry => new DirectoryRecord(new Removal(entry.Id.Kind, entry.Name), _before.Version + 1)));
+        IEnumerable<SignedRecord> records = _before.Records.Values.Concat(changes.Select(record => new SignedRecord(record, Admin)));
+        return Cluster.With(Cluster.Directory.With(Organisation, new OrganisationEntries(Organisation, records)));
+    }
+
+    /// <summary>B8: repeats a lost change. The restore may be meant to undo a deletion, so a topic or group is only closed.</summary>
+    internal void Repeat(DirectoryEntry lost)
+    {
+        switch (lost)
+        {
+            case Removal { Kind: EntryKind.Topic }:
+                RemoveTopic(lost.Name, keepMessages: true);
+                break;
+            case Removal { Kind: EntryKind.Group }:
+                Put(new DirectoryGroup(lost.Name, []));
+                break;
+            case TopicOrder order when FindTopic(order.Name) is not null:
+                ReplacesOrders = true;
+                ContinueOrder(order);
+                break;
+            case not (CounterEntry or TopicOrder or Removal { Kind: EntryKind.Order }):
+                Put(lost);
+                break;
+            default:
+                break;
+        }
+    }
+
+    /// <summary>D2: returns a sentence if other clients could read the messages of these entries once they are gone, or else null.</summary>
+    private string? WhyExposed(DirectoryTopic[] entries)
+    {
+        ClusterFile after = Preview(without: entries);
+        foreach (DirectoryTopic entry in entries)
+        {
+            // D5: an entry of cluster.yaml has applied all along.
+            if (after.EntryFor(new Topic(entry.Name), out PolicySource source) is { } wider && (source != PolicySource.File || wider.Name == "*")
+                && string.Join(", ", DirectoryNames.Beyond(wider.Readers, entry.Readers)) is { Length: > 0 } others)
+            {
+                return $"The messages of '{entry.Name}' would fall under the entry '{wider.Name}', which lets {others} read them.";
+            }
+        }
+
+        return null;
     }
 }
 

@@ -77,7 +77,13 @@ public sealed record DirectoryTopic(string Name, IReadOnlyList<string> Publisher
     /// <inheritdoc cref="TopicPolicy.RetainHistoryAge"/>
     public TimeSpan? RetainHistoryAge { get; init; }
 
+    /// <summary>D2: whether it only stands in for a record that does not count.</summary>
+    internal bool IsClosed { get; private init; }
+
     internal override EntryId Id => new(EntryKind.Topic, Name);
+
+    /// <summary>D2: returns an entry that admits nobody and keeps everything.</summary>
+    internal static DirectoryTopic Closed(string name) => new(name, [], []) { IsClosed = true };
 
     /// <inheritdoc/>
     public override string Describe() =>
@@ -154,7 +160,7 @@ internal sealed record RetiredKey(string Name, PublicKey Key, Signature Proof) :
     public override string Describe() => $"Retire the key {Key.ToString()[..8]} of {Name}";
 }
 
-/// <summary>X1: applies to a topic's streams. The record's version is the highest incarnation counter that it covers.</summary>
+/// <summary>An entry whose record's version is a counter. For X1, that is the highest incarnation counter that it covers.</summary>
 internal abstract record CounterEntry(string Name) : DirectoryEntry(Name);
 
 /// <summary>Ends the acks in the streams that a purge is about to delete.</summary>
@@ -187,6 +193,14 @@ internal sealed record TopicPromise(string Name, AppendOnlyPromise Promise) : Co
         promise.Age is null ? "for ever" : $"for {ClusterFileWriter.Duration(promise.Age)} after each message";
 
     public override string Describe() => $"{(Promise.IsConfirmed ? "Confirm" : "Promise")} that {Name} is append-only {TermOf(Promise)}";
+}
+
+/// <summary>B8: ends the wait of the organisation with this name. Its record's version is the number of restores.</summary>
+internal sealed record Confirmation(string Name) : CounterEntry(Name)
+{
+    internal override EntryId Id => new(EntryKind.Confirmation, Name);
+
+    public override string Describe() => $"Confirm the restored directory of {Name}";
 }
 
 internal sealed record Removal(EntryKind Kind, string Name) : DirectoryEntry(Name)

@@ -36,6 +36,10 @@ internal static class DirectoryNames
         : IsAdmin(name) ? $"The name '{name}' is kept for an admin. Admins are listed under organisations in cluster.yaml."
         : null;
 
+    /// <summary>Returns the items of a list that stand for clients which another list does not admit.</summary>
+    public static IEnumerable<string> Beyond(IEnumerable<string> list, IReadOnlyList<string> other) => list.Where(item =>
+        !other.Any(wider => wider == item || wider == EntryReader.AllClients || wider == $"*@{OrganisationOf(item)}"));
+
     /// <summary>Tells whether an item of a list of clients stands for this client.</summary>
     public static bool Means(string item, ClientEntry client) =>
         item == client.Name || item == EntryReader.AllClients

@@ -15,6 +15,7 @@ internal enum EntryKind : byte
     Consumers = 8,
     Order = 9,
     Subjects = 10,
+    Confirmation = 11,
 }
 
 /// <summary>Names an entry within its organisation. Of all records with one id, one counts.</summary>

@@ -27,6 +27,8 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 
     public Promises Promises { get; private set; } = Promises.None;
 
+    public VoidRecords Void { get; private set; } = VoidRecords.None;
+
     /// <summary>Whether <see cref="Evaluate"/> would return something new.</summary>
     public bool HasChanged { get; private set; }
 
@@ -51,12 +53,20 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     public long BytesOf(PublicKey admin) => _admins.GetValueOrDefault(admin)?.Bytes ?? 0;
 
     /// <summary>
-    /// D2: drops the records of keys that are no longer admins. Those of new admins must be read from the beginning.
+    /// D2: voids the records of keys that are no longer admins. Those of new admins must be read from the beginning.
     /// </summary>
-    /// <returns>What <see cref="TryRestore"/> needs to drop them too.</returns>
+    /// <returns>What <see cref="TryRestore"/> needs to void them too.</returns>
     public AdminPart[] Use(Ownership ownership)
     {
-        UseWithFormerAdmins(ownership);
+        Ownership = ownership;
+        HasChanged = true;
+        _entries.Clear();
+        _changed.UnionWith(ownership.Organisations.Select(one => one.Name));
+        foreach (AdminRecords admin in _admins.Values)
+        {
+            admin.ForgetJudgements();
+        }
+
         AdminPart[] removals = [.. _admins.Where(pair => ownership.ManagedBy(pair.Key)?.Name != pair.Value.Organisation)
             .Select(pair => AdminPart.OfNote(AdminPart.RemovalNote) with { Admin = pair.Key })];
         foreach (AdminPart removal in removals)
@@ -67,93 +77,89 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         return removals;
     }
 
-    /// <summary>Takes other organisations, but keeps all records, so that an evaluation shows what a removal changes.</summary>
-    public void UseWithFormerAdmins(Ownership ownership)
-    {
-        (Ownership, HasChanged) = (ownership, true);
-        _entries.Clear();
-        _changed.UnionWith(ownership.Organisations.Select(one => one.Name));
-        foreach (AdminRecords admin in _admins.Values)
-        {
-            admin.ForgetJudgements();
-        }
-    }
-
     /// <summary>Takes a certified batch, and returns what it says.</summary>
     /// <param name="statement">The batch's statement.</param>
     /// <param name="body">Its body.</param>
     /// <param name="chain">The newest known committee.</param>
-    /// <param name="saved">What <see cref="TryRestore"/> needs in place of the batch, or null if the publisher is no admin.</param>
-    public List<DirectoryEvent> Read(BatchStatement statement, ReadOnlyMemory<byte> body, Committee chain, out byte[]? saved)
+    /// <param name="saved">What <see cref="Add"/> needs in place of the batch.</param>
+    public List<DirectoryEvent> Read(BatchStatement statement, ReadOnlyMemory<byte> body, Committee chain, out List<AdminPart> saved)
     {
         PublicKey signer = statement.Header.Publisher;
+        Slot slot = statement.Reference.Slot;
         DirectoryChange? change = DirectoryChange.Read(statement, body, limits, out ReadOnlyMemory<byte> message);
         Organisation? managed = Ownership.ManagedBy(signer);
 #if PLANTED
         managed ??= Planted.Is("directory-trusts-its-topic") ? Ownership.Named(change?.Organisation) : null;
 #endif
+        bool isSigned = change is not null && DirectoryChange.IsSigned(message.Span, signer, scheme);
         string? flaw = change is null ? "The message is not a change of this cluster's directory."
             : managed?.Name != change.Organisation ? $"The signer is not an admin of {change.Organisation}."
-            : !DirectoryChange.IsSigned(message.Span, signer, scheme) ? "The change's signature is invalid."
+            : !isSigned ? "The change's signature is invalid."
             : null;
         List<DirectoryEvent> events = change is null ? [new DirectoryEvent(signer, null, null, flaw)] : [];
-        List<DirectoryRecord> proven = [];
-        bool? hasConsent = null, isPromised = null;
+        List<DirectoryRecord> proven = [], voided = [];
+        bool? hasConsent = null;
         foreach (DirectoryRecord record in change?.Records ?? [])
         {
+            DateTimeOffset time = DateTimeOffset.FromUnixTimeMilliseconds(change!.TimeMs);
             if (record.Entry is TopicPromise)
             {
                 // A1: the consent proves that the signer was the owner's admin, so the promise outlives that key.
-                isPromised ??= change!.HasConsent(chain, signer, scheme) && DirectoryChange.IsSigned(message.Span, signer, scheme);
-                proven.AddRange(isPromised.Value ? [record] : []);
+                bool isPromised = isSigned && (hasConsent ??= change.HasConsent(chain, signer, scheme));
+                proven.AddRange(isPromised ? [record] : []);
                 events.Add(new DirectoryEvent(
-                    signer, DateTimeOffset.FromUnixTimeMilliseconds(change!.TimeMs), record.Entry,
-                    isPromised.Value ? null : "The witnesses have not agreed to this promise."));
+                    signer, time, record.Entry, isPromised ? null : "The witnesses have not agreed to this promise."));
                 continue;
             }
 
-            string? problem = flaw
-                ?? (NameProof.Holds(record.Entry, cluster, scheme) ? null : "The key has not signed for this name.");
-            if (problem is null && record.Entry is TopicPurge && !(hasConsent ??= change!.HasConsent(chain, signer, scheme)))
+            string? unproven = isSigned ? WhyUnproven(record, statement.Header) : null;
+            string? problem = flaw ?? unproven;
+            if (problem is null && record.Entry is TopicPurge && !(hasConsent ??= change.HasConsent(chain, signer, scheme)))
             {
                 problem = Ownership.WhyNot(managed!, record.Entry) ?? "The witnesses have not agreed to this purge.";
             }
 
             proven.AddRange(problem is null ? [record] : []);
-            events.Add(new DirectoryEvent(
-                signer, DateTimeOffset.FromUnixTimeMilliseconds(change!.TimeMs), record.Entry,
-                problem ?? Ownership.WhyNot(managed!, record.Entry)));
+
+            // B8: a confirmation opens where other void records close, so that of another organisation's admin is dropped.
+            if (flaw is not null && isSigned && unproven is null && (managed is null || record.Entry is not Confirmation))
+            {
+                voided.Add(record);
+            }
+
+            events.Add(new DirectoryEvent(signer, time, record.Entry, problem ?? Ownership.WhyNot(managed!, record.Entry)));
         }
 
-        if (PromisesIn(events, statement) is { } promises)
+        saved = [];
+        if (proven.Select(one => one.Entry).OfType<TopicPromise>().ToArray() is [_, ..] promises)
         {
-            Add(promises);
+            saved.Add(Promises.NoteOf(promises, slot));
         }
 
-        saved = null;
+        if (managed is null || voided.Count > 0)
+        {
+            saved.Add(VoidRecords.NoteOf(change?.Organisation ?? "", voided, managed is null ? [slot] : []));
+        }
+
         if (managed is not null && statement.Sequence >= NextOf(statement.Header))
         {
             AdminRecords admin = RecordsOf(signer, managed.Name);
             long ignored = admin.Ignored + events.Count(one => one.Problem is not null);
-            AdminPart part =
-                new(signer, managed.Name, admin.Bytes + AdminRecords.CostOf(statement), ignored,
-                    [statement.Reference.Slot], proven);
+            saved.Add(new AdminPart(signer, managed.Name, admin.Bytes + AdminRecords.CostOf(statement), ignored, [slot], proven));
+        }
+
+        foreach (AdminPart part in saved)
+        {
             Add(part);
-            saved = part.Encode();
         }
 
         return events;
     }
 
-    /// <summary>Returns the note that restores a batch's promises, or null if it has none.</summary>
-    public static AdminPart? PromisesIn(List<DirectoryEvent> events, BatchStatement batch) =>
-        events.Where(one => one.Problem is null).Select(one => one.Entry).OfType<TopicPromise>().ToArray() is [_, ..] valid
-            ? Promises.NoteOf(valid, batch.Reference.Slot)
-            : null;
-
     /// <summary>Returns the whole state in parts of a bounded size.</summary>
     public IEnumerable<byte[]> Save() =>
-        _admins.SelectMany(pair => pair.Value.Parts(pair.Key)).Concat(Promises.Save()).Select(part => part.Encode());
+        _admins.SelectMany(pair => pair.Value.Parts(pair.Key)).Concat(Promises.Save()).Concat(Void.Save())
+            .Select(part => part.Encode());
 
     /// <summary>
     /// Takes a part that this party has saved, without verifying it again. Call <see cref="Use"/> after the last one.
@@ -171,12 +177,18 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 
     public ClusterDirectory Evaluate()
     {
+        foreach (Organisation one in _changed.Select(Ownership.Named).OfType<Organisation>().ToArray())
+        {
+            Add(VoidRecords.NoteOf(one.Name, AdminsOf(one.Name).SelectMany(admin => admin.Where(isAllowed: false, Ownership, one)), []));
+        }
+
         foreach (Organisation one in _changed.Select(Ownership.Named).OfType<Organisation>())
         {
             KeyValuePair<PublicKey, AdminRecords>[] admins =
                 [.. _admins.Where(pair => pair.Value.Organisation == one.Name).OrderBy(pair => pair.Key)];
             IEnumerable<SignedRecord> allowed = admins.SelectMany(
-                pair => pair.Value.Allowed(Ownership, one), (pair, record) => new SignedRecord(record, pair.Key));
+                pair => pair.Value.Where(isAllowed: true, Ownership, one).Where(record => !Void.Replaces(record)),
+                (pair, record) => new SignedRecord(record, pair.Key));
             _entries[one.Name] = new OrganisationEntries(one, allowed, admins.SelectMany(pair => pair.Value.All))
             {
                 Digest = DigestOf(TipsOf(one.Name)),
@@ -191,6 +203,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         return new ClusterDirectory(Ownership, new(_entries, StringComparer.Ordinal), tips is [] ? default : DigestOf(tips))
         {
             Promises = Promises,
+            Void = Void,
         };
     }
 
@@ -198,7 +211,17 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
     {
         if (part.Format == AdminPart.RemovalNote)
         {
-            _admins.Remove(part.Admin);
+            if (_admins.Remove(part.Admin, out AdminRecords? former))
+            {
+                Add(VoidRecords.NoteOf(former.Organisation, former.All, former.IsOutdated ? [] : former.Tips));
+            }
+        }
+        else if (part.Format == AdminPart.VoidNote)
+        {
+            VoidRecords before = Void;
+            Void = Void.With(part);
+            HasChanged = true;
+            _changed.UnionWith(Void.Newest == before.Newest ? [] : Ownership.Organisations.Select(one => one.Name));
         }
         else if (part.Format == AdminPart.PromiseNote)
         {
@@ -209,6 +232,17 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         {
             RecordsOf(part.Admin, part.Organisation).Add(part);
         }
+    }
+
+    /// <summary>B8: no stream of an era can begin before its restore (B2), so nobody can confirm one in advance.</summary>
+    private string? WhyUnproven(DirectoryRecord record, StreamHeader stream)
+    {
+        if (record.Entry is Confirmation && record.Version > stream.Incarnation.Counter / Incarnation.EraLength)
+        {
+            return "The confirmation is older than its restore.";
+        }
+
+        return NameProof.Holds(record.Entry, cluster, scheme) ? null : "The key has not signed for this name.";
     }
 
     private Digest DigestOf(IEnumerable<Slot> tips)

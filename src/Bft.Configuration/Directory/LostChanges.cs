@@ -1,3 +1,5 @@
+using Bft.Protocol.Model;
+
 namespace Bft.Configuration;
 
 /// <summary>B6: compares copies of the directory from before a restore with the present one.</summary>
@@ -9,6 +11,46 @@ internal static class LostChanges
         .SelectMany(copy => copy.Organisations.SelectMany(one => RecordsOf(copy.EntriesOf(one.Name), now.EntriesOf(one.Name)))
             .Concat(PromisesOf(copy, now)))
         .DistinctBy(entry => entry.Id);
+
+    /// <summary>B8: adds to an edit what its organisation's present admins had changed, and notes what it leaves out.</summary>
+    public static void Repeat(DirectoryEdit edit, IReadOnlyList<ClusterDirectory> earlier)
+    {
+        ClusterDirectory now = edit.Cluster.Directory;
+        Organisation own = edit.Organisation;
+        DirectoryEntry[] lost = [.. Between(earlier, now).Where(entry => now.Ownership.WhyNot(own, entry) is null)];
+        HashSet<string> purged = new(lost.OfType<TopicPurge>().Select(purge => purge.Name), StringComparer.Ordinal);
+
+        // A removal must be judged by the wider entries as they will be, and an order needs its topic's entry.
+        foreach (DirectoryEntry entry in lost.Where(IsOfPresentAdmin).OrderBy(entry => entry is Removal or TopicOrder))
+        {
+            // A purged mailbox shows that the name has gone to another client, which must not get the restored mail.
+            bool isReused = entry is DirectoryClient client && purged.Contains(BuiltInTopics.Inbox + client.Name)
+                && edit.FindClient(client.Name) is { } restored && restored.Key != client.Key;
+            edit.Repeat(isReused ? new Removal(EntryKind.Client, entry.Name) : entry);
+        }
+
+        ClusterFile after = edit.Preview();
+        foreach (Topic topic in purged.Order(StringComparer.Ordinal).Select(name => new Topic(name)))
+        {
+            // A later list of readers was not meant for the messages that the restore has brought back.
+            if (edit.Cluster.EntryFor(topic, out _) is { } before && after.EntryFor(topic, out _) is { } later
+                && BuiltInTopics.OrderedBy(topic.Name) is null && DirectoryNames.Beyond(later.Readers, before.Readers).Any())
+            {
+                edit.Repeat(new DirectoryTopic(topic.Name, [], []));
+            }
+        }
+
+        Dictionary<EntryId, DirectoryEntry> repeated = edit.Changes.ToDictionary(entry => entry.Id);
+        foreach (DirectoryEntry entry in lost.Where(entry => !DirectoryCodec.AreEqual(entry, repeated.GetValueOrDefault(entry.Id))))
+        {
+            edit.Note($"This lost change is not repeated: {entry.Describe()}.");
+        }
+
+        bool IsOfPresentAdmin(DirectoryEntry entry) =>
+            earlier.Select(copy => copy.EntriesOf(own.Name)?.Records.GetValueOrDefault(entry.Id) ?? default)
+                .FirstOrDefault(signed => ReferenceEquals(signed.Record?.Entry, entry)) is { Record: { } record } found
+            && own.Admins.Contains(found.Admin) && !now.Void.Replaces(record);
+    }
 
     private static IEnumerable<DirectoryEntry> RecordsOf(OrganisationEntries? earlier, OrganisationEntries? now) =>
         (earlier?.Records.Values ?? []).Select(signed => signed.Record).Where(record => IsLost(record, now))
@@ -27,7 +69,7 @@ internal static class LostChanges
         {
             Removal removal => now?.Find(removal.Kind, removal.Name) is not (null or Removal),
             RetiredKey retired => now?.ClaimOf(retired.Key)?.Client is not null,
-            TopicClosing or TopicPromise => false,
+            TopicClosing or TopicPromise or Confirmation => false,
 
             // The end of an order and the purge of its topic repeat this. On its own, it would hit the order that goes on.
             TopicPurge purge when purge.Name.StartsWith(BuiltInTopics.Order, StringComparison.Ordinal) => false,

@@ -55,6 +55,7 @@ internal sealed class Ownership
         EntryKind.Client or EntryKind.RetiredKey =>
             DirectoryNames.OrganisationOf(entry.Name) == organisation.Name ? null
             : $"The name '{entry.Name}' does not belong to {organisation.Name}.",
+        EntryKind.Confirmation => entry.Name == organisation.Name ? null : $"Only an admin of {entry.Name} can confirm its directory.",
         EntryKind.Group => BuiltInTopics.OfGroup(entry.Name).All(topic => OwnerOf(topic) == organisation) ? null
             : $"The group '{entry.Name}' does not belong to {organisation.Name}.",
         EntryKind.Topic or EntryKind.Consumers or EntryKind.Subjects when entry.Name.EndsWith('*') =>

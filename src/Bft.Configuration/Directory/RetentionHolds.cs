@@ -3,11 +3,10 @@ using static Bft.Configuration.DirectoryCodec;
 
 namespace Bft.Configuration;
 
-/// <summary>D2: the topics that keep the retention which they had before an admin's records were voided.</summary>
+/// <summary>The topics for which a witness of 0.3.0 or 0.4.0 has stored a longer retention, when an admin was removed.</summary>
 /// <remarks>
-/// Voiding can bring a topic under another retention in many ways, so only the results are compared. A hold ends when a later
-/// change gives its topic another retention. An admin that adopts an entry or changes a list has not chosen to delete anything.
-/// A retention is kept as an entry without publishers, whose readers are the consumers of U1.
+/// A hold ends when a later change gives its topic another retention. No new ones are made, because a closed entry keeps
+/// everything (D2). A retention is kept as an entry without publishers, whose readers are the consumers of U1.
 /// </remarks>
 internal sealed class RetentionHolds
 {
@@ -24,29 +23,6 @@ internal sealed class RetentionHolds
         ListedFor(cluster, topic) is not DirectoryTopic listed ? null
         : _holds.TryGetValue(topic, out (DirectoryTopic Kept, DirectoryEntry Listed) hold) && AreEqual(listed, hold.Listed) ? hold.Kept
         : listed;
-
-    /// <summary>Takes a change of the admins, which ends no hold, and returns what must be recorded.</summary>
-    /// <param name="before">The settings with the records of the earlier admins.</param>
-    /// <param name="after">The present settings.</param>
-    /// <param name="affected">The topics whose entries may have been voided.</param>
-    public List<AdminPart> OnAdminsChanged(ClusterFile before, ClusterFile after, IEnumerable<Topic> affected)
-    {
-        List<AdminPart> parts = [];
-        foreach (Topic topic in _holds.Keys.Union(affected).ToArray())
-        {
-            DirectoryEntry earlier = ListedFor(before, topic), listed = ListedFor(after, topic);
-            (DirectoryTopic Kept, DirectoryEntry Listed) hold = _holds.GetValueOrDefault(topic);
-            if (!AreEqual(listed, earlier))
-            {
-                DirectoryTopic kept = (AreEqual(earlier, hold.Listed) ? hold.Kept : earlier as DirectoryTopic) ?? Unlimited(topic.Name);
-                bool hasConsumers = kept.Readers is [_, ..] || listed is DirectoryTopic { Readers: [_, ..] };
-                parts.Add(PartOf(hasConsumers ? Unlimited(topic.Name) : Longer(kept, listed), listed));
-            }
-        }
-
-        parts.ForEach(Restore);
-        return parts;
-    }
 
     /// <summary>Ends the holds of the topics whose retention has changed, and returns what must be recorded.</summary>
     public List<AdminPart> OnChanged(ClusterFile cluster)
@@ -75,8 +51,6 @@ internal sealed class RetentionHolds
     private static AdminPart PartOf(DirectoryTopic kept, DirectoryEntry listed, ulong version = 0) =>
         AdminPart.OfNote(AdminPart.HoldNote) with { Records = [new(kept, version), new(listed, 0)] };
 
-    private static DirectoryTopic Unlimited(string name) => new(name, [], []);
-
     private static DirectoryEntry ListedFor(ClusterFile cluster, Topic topic)
     {
         if (cluster.PolicyFor(topic) is not { } policy)
@@ -91,14 +65,4 @@ internal sealed class RetentionHolds
             RetainHistoryAge = policy.RetainHistoryAge,
         };
     }
-
-    private static DirectoryTopic Longer(DirectoryTopic one, DirectoryEntry entry) => entry is not DirectoryTopic other ? one : one with
-    {
-        RetainBytes = Higher(one.RetainBytes, other.RetainBytes),
-        RetainAge = Higher(one.RetainAge, other.RetainAge),
-        RetainHistoryAge = Higher(one.RetainHistoryAge, other.RetainHistoryAge),
-    };
-
-    private static T? Higher<T>(T? one, T? other)
-        where T : struct => one is null || other is null ? null : new[] { one, other }.Max();
 }

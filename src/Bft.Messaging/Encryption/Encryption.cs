@@ -279,13 +279,15 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
     }
 
     private ValueTask<LastValueTable> OwnDirectoryAsync(CancellationToken cancellationToken) =>
-        bus.Client.Cluster.MayPublish(KeysTopic, bus.Client.Identity) ? DirectoryAsync(cancellationToken) : throw PolicyLines.ForKeys(bus.Client, KeysTopic);
+        bus.Client.Cluster.MayPublish(KeysTopic, bus.Client.Identity)
+            ? DirectoryAsync(cancellationToken)
+            : throw PolicyLines.ForKeys(bus.Client, KeysTopic, toRead: false);
 
     private async ValueTask<LastValueTable> DirectoryAsync(CancellationToken cancellationToken)
     {
         if (!bus.Client.Cluster.MayRead(KeysTopic, bus.Client.Identity))
         {
-            throw PolicyLines.ForKeys(bus.Client, KeysTopic);
+            throw PolicyLines.ForKeys(bus.Client, KeysTopic, toRead: true);
         }
 
         await _turn.WaitAsync(cancellationToken).ConfigureAwait(false);

@@ -23,8 +23,8 @@ internal static class PolicyLines
         + $"  {Quoted($"inbox/{owner}")}: {{publish: [\"*\"], read: [{Quoted(owner)}]}}\n"
         + $"  {Quoted($"reply/{owner}")}: {{publish: [\"*\"], read: [{Quoted(owner)}], retainAge: 1h}}");
 
-    public static PolicyException ForGroup(BftClient client, string group) =>
-        new(client.HasDirectory() ? GroupCommand(client, group) :
+    public static PolicyException ForGroup(BftClient client, string group, bool isMember) =>
+        new(client.HasDirectory() ? GroupCommand(client, group, isMember) :
         $"The group {Quoted(group)} needs a topic policy of its own that admits {NameOf(client)}. List its members under 'publish', "
         + "and its members and the writers of bounded channels under 'read'. If it has a policy already, keep the names in it. "
         + $"{Put}\n"
@@ -32,30 +32,41 @@ internal static class PolicyLines
         + $"  {Quoted($"dead/{group}")}: {{publish: [{NameOf(client)}], read: [{NameOf(client)}]}}");
 
     public static PolicyException ForDeadLetters(BftClient client, Topic topic) => new(
-        client.HasDirectory() ? TopicCommand(client, topic, "publish dead letters to") :
+        client.HasDirectory() ? TopicCommand(client, topic, "publish dead letters to", toRead: false) :
         $"{NameOf(client)} may not publish dead letters to {Quoted(topic.Name)}. {Put}\n"
         + $"  {Quoted(topic.Name)}: {{publish: [{NameOf(client)}], read: [{NameOf(client)}]}}");
 
-    public static PolicyException ForKeys(BftClient client, Topic topic) => new(
-        client.HasDirectory() ? TopicCommand(client, topic, "use the encryption keys in") :
+    public static PolicyException ForKeys(BftClient client, Topic topic, bool toRead) => new(
+        client.HasDirectory() ? TopicCommand(client, topic, "use the encryption keys in", toRead) :
         $"Encryption needs the topic {Quoted(topic.Name)}, which {NameOf(client)} may not use. {Put}\n"
         + $"  {Quoted(topic.Name)}: {{publish: [\"*\"], read: [\"*\"]}}");
 
     public static string NoClient(PublicKey key) =>
         $"The key {key} belongs to no client, or was retired. An admin adds a client with `bft client add NAME`.";
 
-    private static string GroupCommand(BftClient client, string group) => PlainText.Escape(
-        client.Cluster.ClientOf(client.Identity)?.Name is not { } name ? NoClient(client.Identity)
-        : client.Cluster.Directory.Groups.Any(known => known.Name == group)
-            ? $"'{name}' is no member of the group '{group}'. An admin adds it with `bft group edit {group} --add-members {name}`."
-            : $"There is no group '{group}' that admits '{name}'. An admin adds it with `bft group add {group} --add-members {name}`.");
+    /// <summary>A member can acknowledge jobs, so a client that only reads the progress is not advised to become one.</summary>
+    private static string GroupCommand(BftClient client, string group, bool isMember)
+    {
+        Topic progress = new($"group/{group}");
+        if (client.Cluster.ClientOf(client.Identity)?.Name is not { } name)
+        {
+            return NoClient(client.Identity);
+        }
 
-    private static string TopicCommand(BftClient client, Topic topic, string action) => PlainText.Escape(
+        bool isAdded = client.Cluster.Directory.Groups.Any(known => known.Name == group);
+        return PlainText.Escape((isAdded, isMember) switch
+        {
+            (true, true) => $"'{name}' is no member of the group '{group}'. An admin adds it with `bft group edit {group} --add-members {name}`.",
+            (false, true) => $"There is no group '{group}' that admits '{name}'. An admin adds it with `bft group add {group} --add-members {name}`.",
+            (true, false) => $"'{name}' may not read the progress of the group '{group}'. An admin allows that with `bft group edit {group} --add-read {name}`.",
+            (false, false) when client.Cluster.HasPolicyFor(progress) => TopicCommand(client, progress, "read the group's progress in", toRead: true),
+            _ => $"There is no group '{group}'. `bft group list` shows the names.",
+        });
+    }
+
+    private static string TopicCommand(BftClient client, Topic topic, string action, bool toRead) => PlainText.Escape(
         client.Cluster.ClientOf(client.Identity)?.Name is not { } name ? NoClient(client.Identity)
-        : $"'{name}' may not {action} '{topic}'. An admin allows that with "
-            + (client.Cluster.Directory.Topics.Any(known => known.Name == topic.Name)
-                ? $"`bft topic edit {topic} --add-publish {name} --add-read {name}`."
-                : $"`bft topic add {topic} --add-publish {name} --add-read {name}`."));
+        : $"'{name}' may not {action} '{topic}'. {client.Cluster.HowToAllow(topic, client.Identity, toRead)}");
 
     private static string NameOf(BftClient client) => Quoted(client.Cluster.ClientOf(client.Identity)?.Name ?? "NAME");
 }

@@ -33,7 +33,7 @@ internal sealed class GroupTopic : IProgressStore
         TopicPolicy? policy = client.Cluster.PolicyFor(_topic);
         if (policy is null or { Pattern: "*" } || !policy.Readers.Contains(client.Identity) || (isMember && !policy.Publishers.Contains(client.Identity)))
         {
-            throw PolicyLines.ForGroup(client, group);
+            throw PolicyLines.ForGroup(client, group, isMember);
         }
 
         Retention = new GroupRetention(policy.RetainBytes, (long?)policy.RetainAge?.TotalMilliseconds);

@@ -31,6 +31,7 @@ internal sealed class WitnessDriver
     private JournalCommit? _outstanding;
     private JournalCommit? _checkpoint; // sealed, and not yet taken by the host
     private DirectorySync? _sync;
+    private volatile ServedTopics? _served;
     private ulong _durableMark;
     private volatile bool _isServingReaders;
     private volatile WitnessState _state = WitnessState.Recovering;
@@ -47,7 +48,7 @@ internal sealed class WitnessDriver
         _heldAcks = new HeldAcks(store);
         _replicatedEnd = role.ReplicatedEnd;
         role.FetchOnlyIf(stream => Space?.HasRoomFor(stream) != false);
-        role.MayDelete = topic => journal.HasRetention(topic) || Directory?.MayCutForShare(topic) == true;
+        role.MayDelete = topic => journal.HasRetention(topic) || Directory?.MayDelete(topic) == true;
         role.IsDamaged = stream => store.Damages.IsAnyIn(stream, Sequence.Zero, new Sequence(Sequence.MaxValue));
         _role = role;
         _journal = journal;
@@ -105,7 +106,7 @@ internal sealed class WitnessDriver
 
     /// <inheritdoc cref="TickSchedule.Plan"/>
     public int TicksUntilDue => _journal.IsIdle && _heldAcks.IsEmpty && _publisherTips.IsEmpty && _unconfirmed.IsEmpty
-        && _sync?.IsOpen != false && _repairs.IsIdle && Directory?.IsIdle != false && !IsCheckpointWanted
+        && _sync?.IsIdle != false && _repairs.IsIdle && Directory?.IsIdle != false && !IsCheckpointWanted
             ? _role.TicksUntilDue
             : 1;
 
@@ -114,6 +115,9 @@ internal sealed class WitnessDriver
 
     /// <summary>E10: whether it is a member that has taken over, so that clients may rely on what it lists. Any thread reads it.</summary>
     public bool IsServingReaders => _isServingReaders;
+
+    /// <summary>D11: tells whether readers may get a topic's messages. Any thread calls it.</summary>
+    public bool MayServe(Topic topic) => _served?.Contains(topic) ?? Directory is null;
 
     /// <summary>A run begins.</summary>
     /// <param name="run">Its name.</param>
@@ -132,6 +136,12 @@ internal sealed class WitnessDriver
 
         Perform();
         Purge();
+        if (_sync is not null)
+        {
+            ServedTopics served = new(Directory!, _sync, _store, _outputs);
+            served.Update();
+            _served = served;
+        }
     }
 
     private void Purge()
@@ -187,6 +197,7 @@ internal sealed class WitnessDriver
         }
 
         _sync?.OnInput(input);
+        _served?.Update();
         if (input is not BatchInput offered || HasRoomFor(offered))
         {
             input.Apply(_role, _effects);
@@ -227,6 +238,7 @@ internal sealed class WitnessDriver
     public void Tick(long nowMs)
     {
         Directory?.OnTick(nowMs);
+        _served?.Update();
         Directory?.OnRole(_role);
         Purge();
         _role.OnTick(nowMs, _effects);
@@ -245,6 +257,7 @@ internal sealed class WitnessDriver
         ReleaseConfirmed();
         _publisherTips.TellTo(_outputs);
         _sync?.OnTick();
+        _served?.Update();
         Space?.OnTick(_journal, _store);
         _journal.OnTick(nowMs, _replicatedEnd);
         _repairs.OnTick();
@@ -401,6 +414,7 @@ internal sealed class WitnessDriver
                 foreach (PurgeMark mark in purge.Marks)
                 {
                     _outputs.Log.TopicPurged(mark.Topic.Name, mark.Counter);
+                    _served?.OnPurged(mark.Topic);
                     _outputs.TopicRose(mark.Topic);
                 }
             }
@@ -415,6 +429,7 @@ internal sealed class WitnessDriver
             _store.OnStoredTip(tip);
             Recorded.OnStored(tip);
             Directory?.OnStored(tip.Header);
+            _served?.OnStored(tip.Header.Topic);
         }
 
         Show(!_role.IsMember ? (_role.HasLeft ? WitnessState.Left : WitnessState.Following)

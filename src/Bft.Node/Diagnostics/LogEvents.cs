@@ -252,7 +252,7 @@ internal static partial class LogEvents
 
     [LoggerMessage(705, LogLevel.Warning,
         "The operators have declared a restore from backups, which begins epoch {Epoch}. All earlier streams are closed, and this "
-        + "witness copies what the other snapshots have.")]
+        + "witness copies what the other snapshots have. An organisation's clients and retention wait for `bft directory confirm`.")]
     public static partial void Restored(this ILogger log, uint epoch);
 
     [LoggerMessage(706, LogLevel.Warning,
@@ -276,7 +276,7 @@ internal static partial class LogEvents
     public static partial void DirectoryRecordsIgnored(this ILogger log, int count, string admin, string reason);
 
     [LoggerMessage(802, LogLevel.Warning,
-        "The directory's topic has {Count} streams of keys that are no admins. They count for nothing, and `bft directory log` shows them.")]
+        "The directory's topic has {Count} streams of keys that are no admins. They grant nothing, and `bft directory log` shows them.")]
     public static partial void DirectoryStrangers(this ILogger log, int count);
 
     [LoggerMessage(803, LogLevel.Information, "The topic {Topic} is purged up to the incarnation counter {Counter}.")]
@@ -286,4 +286,9 @@ internal static partial class LogEvents
         "Removing an admin would have shortened the retention of {Count} topics, among them {Topics}. "
         + "They keep the earlier one until an admin gives them another. Do that before a witness is replaced.")]
     public static partial void RetentionHeld(this ILogger log, int count, string topics);
+
+    [LoggerMessage(805, LogLevel.Warning,
+        "{Count} entries of the directory are closed, because their last change no longer counts. Among them are {Entries}. "
+        + "`bft directory show` lists them, and says how an admin opens them.")]
+    public static partial void EntriesClosed(this ILogger log, int count, string entries);
 }

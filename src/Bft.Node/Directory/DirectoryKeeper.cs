@@ -30,7 +30,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     private const int MeasureTicks = 250;
 
-    /// <summary>A1: the backlog of the keys that are no admins, of whose changes only the promises count.</summary>
+    /// <summary>A1, D2: the backlog of the keys that are no admins, whose changes only promise and close.</summary>
     private const string Nobody = "";
 
     /// <summary>D7: each reading of the directory costs time for every stream, and commands continue each other's streams.</summary>
@@ -95,8 +95,11 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     public ClusterDirectory Applied => _cluster().Directory;
 
-    /// <summary>A1: the promises of former admins count too.</summary>
-    public IEnumerable<Slot> Tips => _state.Promises.Tips.Concat(AdminTips);
+    /// <summary>A1, D2: the promises and void records of former admins have an effect too.</summary>
+    public IEnumerable<Slot> Tips => _state.Promises.Tips.Concat(AdminTips).Concat(_state.Void.Tips);
+
+    /// <summary>D2: peers of 0.4.0 do not name the changes of former admins, so a witness checks that it has read its own.</summary>
+    public bool HasReadVoid => _backlogs[Nobody].IsEmpty;
 
     public IEnumerable<Slot> AdminTips => _state.Tips;
 
@@ -119,8 +122,10 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     private ulong CounterNow => _cluster().Committee.CounterAt(Volatile.Read(ref _nowMs));
 
-    /// <summary>D8: tells whether its owner's share may delete a topic's messages.</summary>
-    public bool MayCutForShare(Topic topic) => Applied.OwnerOf(topic)?.RetainBytes is not null && !_consents.IsPromised(topic.Name);
+    /// <summary>B4: tells whether a topic's messages may be deleted by its owner's share (D8), or by a retention that waits (B8).</summary>
+    public bool MayDelete(Topic topic) =>
+        (Applied.OwnerOf(topic)?.RetainBytes is not null && !_consents.IsPromised(topic.Name))
+        || Shares?.HasWaitingRetention(_cluster(), topic) == true;
 
     public bool HasApplied(Slot slot) =>
         _store.IsStored(slot) && (_streams.GetValueOrDefault(slot.Stream) is not { } stream || slot.Sequence < stream.AppliedEnd);
@@ -140,28 +145,17 @@ internal sealed class DirectoryKeeper : IDirectoryView
 #endif
         _cluster().Directory.HasNamed(organisation, key);
 
-    /// <summary>D7: returns why an admin's batch is not acked, or null if it may be. Any thread may call it.</summary>
-    public string? WhyRefused(VerifiedBatch batch)
+    /// <summary>D7: returns why a batch of the directory is not acked, or null if it may be. Any thread may call it.</summary>
+    public Refusal? WhyRefused(VerifiedBatch batch)
     {
         BatchStatement statement = batch.Statement.Statement;
         DirectoryChange? change = DirectoryChange.Read(statement, batch.Body, _cluster().Limits, out _);
-        ulong counterMax = CounterNow + PurgeAheadMaxMs;
-        bool onlyTakesAway = change?.Records.All(record => record.Entry
-            is Removal or RetiredKey or TopicClosing or TopicPurge
-            or DirectoryTopic { Publishers: [], Readers: [] } or DirectoryGroup { Members: [], Readers: [] }) == true;
-        return statement.Body.Length > DirectoryChange.BodyBytesMax ? "the batch is too large for a change of the directory"
-            : change?.Records.Any(record => record.Entry is TopicClosing or TopicPurge && record.Version > counterMax) == true
-                ? "the purge reaches more than a day into the future"
-            : change?.Consent is not null
-                && !_cluster().Ownership.Allows(statement.Header.Publisher, change.Records.Where(record => record.Entry.NeedsConsent))
-                ? "the purge or promise names a topic that its organisation does not own"
-            : change?.Purges.Any(purge => _consents.IsPromised(purge.Entry.Name)) == true ? "the purge names an append-only topic"
-            : _bytes.GetValueOrDefault(statement.Header.Publisher) > (onlyTakesAway ? 2 : 1) * AdminRecords.BytesMax
-                ? "this admin key has published all that one key may add to the directory"
-            : BeginsStreamTooMany(statement, (onlyTakesAway ? 2 : 1) * AdminStreamsMax)
-                ? "this admin key has begun all streams that one key may have in the directory"
-            : !TryReserve(statement, change) ? "the organisation's records have used up their share of this witness's memory"
-            : null;
+        if (WhyNotItsOwn(statement.Header.Publisher, change) is { } foreign)
+        {
+            return new Refusal(batch.Reference.Slot, RefusalReason.NotAllowed, Text: foreign);
+        }
+
+        return WhyOverLimit(statement, change) is { } why ? new Refusal(batch.Reference.Slot, RefusalReason.OverLimit, Text: why) : null;
     }
 
     /// <summary>X1: signs an admin's purges or promises, or returns null if this witness does not allow them.</summary>
@@ -201,14 +195,14 @@ internal sealed class DirectoryKeeper : IDirectoryView
     {
         Promised.OnStored(header);
         Held.OnStored(header);
-        if (Organisations == 0 || header.Topic != ClusterDirectory.Topic)
+        if (header.Topic != ClusterDirectory.Topic)
         {
             return;
         }
 
         Organisation? managed = _state.Ownership.ManagedBy(header.Publisher);
 #if PLANTED
-        managed ??= Planted.Is("directory-trusts-its-topic") ? _state.Ownership.Organisations[0] : null;
+        managed ??= Planted.Is("directory-trusts-its-topic") ? _state.Ownership.Organisations.ElementAtOrDefault(0) : null;
 #endif
         if (managed is null)
         {
@@ -219,7 +213,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         if (_store.TryFind(header.Id, out StreamLog? log))
         {
             DirectoryStream stream = _streams[header.Id] = _streams.GetValueOrDefault(header.Id)
-                ?? new DirectoryStream(log, managed is null ? _state.Promises.NextOf(header.Id) : _state.NextOf(header));
+                ?? new DirectoryStream(log, managed is null ? _state.Void.NextOf(header.Id) : _state.NextOf(header));
             _backlogs[managed?.Name ?? Nobody].Add(stream);
         }
     }
@@ -295,6 +289,48 @@ internal sealed class DirectoryKeeper : IDirectoryView
         }
     }
 
+    /// <summary>D2: a certified record that does not count closes its entry, so nobody may publish one for another's name.</summary>
+    private string? WhyNotItsOwn(PublicKey signer, DirectoryChange? change)
+    {
+#if PLANTED
+        if (Planted.Is("foreign-record-acked"))
+        {
+            return null;
+        }
+#endif
+        Ownership ownership = _cluster().Ownership;
+        if (ownership.ManagedBy(signer) is not { } managed)
+        {
+            return "only the admins under organisations in cluster.yaml may publish to the directory";
+        }
+
+        DirectoryRecord[] closing = [.. change?.Records.Where(record => VoidRecords.Keeps(record.Entry.Id.Kind)) ?? []];
+        return closing is [] || (change!.Organisation == managed.Name && ownership.Allows(signer, closing))
+            ? null
+            : "the change has an entry that its organisation may not set";
+    }
+
+    private string? WhyOverLimit(BatchStatement statement, DirectoryChange? change)
+    {
+        ulong counterMax = CounterNow + PurgeAheadMaxMs;
+        bool onlyTakesAway = change?.Records.All(record => record.Entry
+            is Removal or RetiredKey or TopicClosing or TopicPurge or Confirmation
+            or DirectoryTopic { Publishers: [], Readers: [] } or DirectoryGroup { Members: [], Readers: [] }) == true;
+        return statement.Body.Length > DirectoryChange.BodyBytesMax ? "the batch is too large for a change of the directory"
+            : change?.Records.Any(record => record.Entry is TopicClosing or TopicPurge && record.Version > counterMax) == true
+                ? "the purge reaches more than a day into the future"
+            : change?.Consent is not null
+                && !_cluster().Ownership.Allows(statement.Header.Publisher, change.Records.Where(record => record.Entry.NeedsConsent))
+                ? "the purge or promise names a topic that its organisation does not own"
+            : change?.Purges.Any(purge => _consents.IsPromised(purge.Entry.Name)) == true ? "the purge names an append-only topic"
+            : _bytes.GetValueOrDefault(statement.Header.Publisher) > (onlyTakesAway ? 2 : 1) * AdminRecords.BytesMax
+                ? "this admin key has published all that one key may add to the directory"
+            : BeginsStreamTooMany(statement, (onlyTakesAway ? 2 : 1) * AdminStreamsMax)
+                ? "this admin key has begun all streams that one key may have in the directory"
+            : !TryReserve(statement, change) ? "the organisation's records have used up their share of this witness's memory"
+            : null;
+    }
+
     private bool BeginsStreamTooMany(BatchStatement statement, int max) =>
         statement.Sequence.IsFirst && !_store.IsStored(statement.Reference.Slot)
         && _store.StoredIn(ClusterDirectory.Topic).Count(log => log.Header.Publisher == statement.Header.Publisher) >= max;
@@ -311,10 +347,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     /// </summary>
     private void Use(Ownership ownership)
     {
-        _state.UseWithFormerAdmins(ownership);
-        ClusterFile before = _cluster().With(_state.Evaluate());
-        AdminPart[] removals = _state.Use(ownership);
-        Record(removals);
+        Record(_state.Use(ownership));
         OwnerOf = Organisations > 1 ? topic => ownership.OwnerOf(topic.Name)?.Name : null;
         _streams.Clear();
         _backlogs.Clear();
@@ -333,9 +366,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
             OnStored(log.Header);
         }
 
-        foreach (Organisation one in ownership.Organisations)
+        foreach (DirectoryBacklog backlog in _backlogs.Values)
         {
-            Read(_backlogs[one.Name], long.MaxValue);
+            Read(backlog, long.MaxValue);
         }
 
         Evaluate();
@@ -344,8 +377,12 @@ internal sealed class DirectoryKeeper : IDirectoryView
             _log.DirectoryStrangers(_strangers.Count);
         }
 
-        IEnumerable<Topic> named = before.Directory.Topics.Where(one => !one.Name.EndsWith('*')).Select(one => new Topic(one.Name));
-        Record(_holds.OnAdminsChanged(before, _cluster(), removals is [] ? [] : _store.TopicNames.Concat(named).Order()));
+        DirectoryEntry[] closed = [.. ownership.Organisations.SelectMany(one => Applied.ClosedIn(one.Name))];
+        if (closed.Length > 0)
+        {
+            _log.EntriesClosed(closed.Length, PlainText.Escape(string.Join(", ", closed.Take(10).Select(entry => entry.Name))));
+        }
+
         if (_holds.Topics.Any())
         {
             _log.RetentionHeld(_holds.Topics.Count(), string.Join(", ", _holds.Topics.Order().Take(10)));
@@ -396,17 +433,13 @@ internal sealed class DirectoryKeeper : IDirectoryView
     /// <summary>Records a change, and returns the work that it has caused.</summary>
     private int Take(BatchStatement statement, byte[] body)
     {
-        List<DirectoryEvent> events = _state.Read(statement, body, _cluster().Committee, out byte[]? saved);
-        Record(DirectoryState.PromisesIn(events, statement) is { } promises ? [promises] : []);
+        List<DirectoryEvent> events = _state.Read(statement, body, _cluster().Committee, out List<AdminPart> saved);
+        Record(saved);
         int consents = events.Exists(one => one.Entry?.NeedsConsent == true) ? _cluster().Committee.Size.Quorum : 0;
+        int work = 1 + events.Count(one => one.Entry is DirectoryClient or RetiredKey) + consents;
         if (_strangers.Contains(statement.Header.Id))
         {
-            return 1 + consents + (body.Length / DirectoryChange.RecordBytesMax);
-        }
-
-        if (saved is not null)
-        {
-            _journal.AppendDirectory(saved);
+            return work + (body.Length / DirectoryChange.RecordBytesMax);
         }
 
         if (_state.Ownership.ManagedBy(statement.Header.Publisher) is { } owner)
@@ -425,7 +458,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
             _log.DirectoryChanged(admin, valid.Count, text);
         }
 
-        return 1 + events.Count(one => one.Entry is DirectoryClient or RetiredKey) + consents;
+        return work;
     }
 
     private void Evaluate()

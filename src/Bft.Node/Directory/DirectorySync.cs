@@ -22,13 +22,17 @@ internal sealed class DirectorySyncInput(WitnessIndex peer, HeartbeatFrame frame
     }
 }
 
-/// <summary>A3: makes sure that a witness knows every complete change of the directory before retention deletes anything.</summary>
+/// <summary>A3, D11: makes sure that a witness knows every complete change of the directory before it deletes or serves.</summary>
 /// <remarks>
 /// The witness asks how far its peers have read, and waits until it has applied what n − f members name. One of those is correct
-/// and has each promise that was complete before the question. A liar's slots only keep its own answer from counting.
+/// and has each promise that was complete before the question. A liar's slots only keep its own answer from counting. One
+/// question is open at a time, and whoever needs a later one waits for the next.
 /// </remarks>
 internal sealed class DirectorySync(DirectoryKeeper keeper, WitnessRole role, IWitnessOutputs outputs) : IDeletionBarrier
 {
+    /// <summary>The first question of a run is lost, because no peer is connected yet, and readers wait for it.</summary>
+    private const int FirstRepeatTicks = 3;
+
     private const int RepeatTicks = 25;
     private const int SlotBytes = Digest.Length + sizeof(ulong);
 
@@ -39,27 +43,44 @@ internal sealed class DirectorySync(DirectoryKeeper keeper, WitnessRole role, IW
     private readonly long[] _answerAt = new long[CommitteeSize.Max];
     private (ClusterDirectory? Of, byte[] Slots, byte[] Digest) _own = (null, [], []);
     private Epoch _epoch;
-    private ulong _question;
+    private ulong _question; // the last that was asked
+    private ulong _answered;
+    private ulong _demanded;
+    private ulong _barrier;
     private long _tick;
     private long _askAt;
+    private int _repeatTicks;
 
-    public bool IsOpen { get; private set; } = true;
+    public bool IsOpen =>
+#if PLANTED
+        Planted.Is("retention-misses-promise") ||
+#endif
+        IsAnswered(_barrier);
+
+    /// <summary>A witness that is no member serves no reader, so it need not hurry.</summary>
+    public bool IsIdle => IsOpen && (IsAnswered(_demanded) || !role.IsMember);
 
     private bool IsCurrent => role.IsMember && role.HasTakenOver;
 
-    /// <summary>The numbers of runs rise faster than those of questions, so no answer to an earlier run counts.</summary>
-    public void Start(Run run) => _question = run.Value;
+    private bool IsAsking => _answered < _question;
 
-    public void Close()
+    /// <summary>The numbers of runs rise faster than those of questions, so no answer to an earlier run counts.</summary>
+    public void Start(Run run) => _question = _answered = run.Value;
+
+    public bool IsAnswered(ulong question) => _answered >= question;
+
+    public void Close() => _barrier = Demand();
+
+    /// <summary>Returns the number of a question that is asked after this call.</summary>
+    public ulong Demand()
     {
-        _question++;
-        _answers.Clear();
-        _epoch = role.Committee.Epoch;
-        IsOpen = keeper.Organisations == 0;
-#if PLANTED
-        IsOpen |= Planted.Is("retention-misses-promise");
-#endif
-        Ask();
+        _demanded = _question + 1;
+        if (!IsAsking)
+        {
+            Begin();
+        }
+
+        return _demanded;
     }
 
     public void OnInput(CoreInput input)
@@ -69,8 +90,9 @@ internal sealed class DirectorySync(DirectoryKeeper keeper, WitnessRole role, IW
             case DirectorySyncInput { Frame.Question: > 0 } question when IsCurrent && _tick >= _answerAt[question.Peer.Value]:
                 Answer(question.Peer, question.Frame);
                 break;
-            case DirectorySyncInput answer when !IsOpen && answer.Frame.Answer == _question:
+            case DirectorySyncInput answer when IsAsking && answer.Frame.Answer == _question:
                 _answers.TryAdd(answer.Peer, SlotsIn(answer.Frame.Directory.Span));
+                Count();
                 break;
             default:
                 break;
@@ -80,21 +102,45 @@ internal sealed class DirectorySync(DirectoryKeeper keeper, WitnessRole role, IW
     public void OnTick()
     {
         _tick++;
-        if (IsOpen)
+        if (IsAsking)
         {
-            return;
+            Count();
         }
 
-        if (_epoch != role.Committee.Epoch || keeper.Organisations == 0)
-        {
-            Close();
-            return;
-        }
-
-        IsOpen = role.Committee.Members.Count(IsApplied) + (IsCurrent ? 1 : 0) >= role.Committee.Size.Responsive;
-        if (_tick >= _askAt)
+        if (IsAsking && _tick >= _askAt)
         {
             Ask();
+        }
+    }
+
+    private void Begin()
+    {
+        _question++;
+        _answers.Clear();
+        _epoch = role.Committee.Epoch;
+        _repeatTicks = FirstRepeatTicks;
+        if (keeper.Organisations == 0)
+        {
+            _answered = _question;
+            return;
+        }
+
+        Ask();
+    }
+
+    private void Count()
+    {
+        if (_epoch != role.Committee.Epoch || keeper.Organisations == 0)
+        {
+            Begin();
+        }
+        else if (keeper.HasReadVoid && role.Committee.Members.Count(IsApplied) + (IsCurrent ? 1 : 0) >= role.Committee.Size.Responsive)
+        {
+            _answered = _question;
+            if (_demanded > _answered)
+            {
+                Begin();
+            }
         }
     }
 
@@ -123,11 +169,9 @@ internal sealed class DirectorySync(DirectoryKeeper keeper, WitnessRole role, IW
 
     private void Ask()
     {
-        if (!IsOpen)
-        {
-            _askAt = _tick + RepeatTicks;
-            outputs.ToPeer(null, new HeartbeatFrame { Question = _question, Directory = Own().Digest }, 2 * Digest.Length);
-        }
+        _askAt = _tick + _repeatTicks;
+        _repeatTicks = Math.Min(2 * _repeatTicks, RepeatTicks);
+        outputs.ToPeer(null, new HeartbeatFrame { Question = _question, Directory = Own().Digest }, 2 * Digest.Length);
     }
 
     private void Answer(WitnessIndex peer, HeartbeatFrame question)

@@ -45,7 +45,7 @@ internal sealed class StorageShares(BatchStore store)
             Fit([new CutOrder(Begin(store.StoredIn(Keys)), bySender)], BuiltInTopics.Keys.RetainBytes!.Value, mayCut);
         }
 
-        Organisation[] limited = [.. directory.Organisations.Where(one => one.RetainBytes is not null)];
+        Organisation[] limited = [.. directory.Organisations.Where(one => one.RetainBytes is not null && !cluster.IsWaiting(one.Name))];
         ILookup<string?, TopicStreams> owned =
             (limited.Length == 0 ? [] : store.Topics)
             .Where(topic => !IsBuiltInKeys(cluster, topic.Topic) && cluster.EnforcedPromiseOf(topic.Topic) is null)
@@ -88,6 +88,12 @@ internal sealed class StorageShares(BatchStore store)
     /// <summary>S2: returns the retention that the witness applies to a topic.</summary>
     public RetentionPolicy PolicyOf(ClusterFile cluster, Topic topic)
     {
+        if (cluster.WaitingOwnerOf(topic) is not null)
+        {
+            // B8: the restored retention may be one that the owner had replaced.
+            return RetentionPolicy.KeepAll;
+        }
+
         RetentionPolicy own = OwnPolicyOf(cluster, topic).Keeping(cluster.EnforcedPromiseOf(topic));
         bool isDivided = cluster.Directory.Organisations.Count > 1 && store.ListOf(topic)?.BodyBytes > own.Bytes && !IsState(topic);
 #if PLANTED
@@ -95,6 +101,9 @@ internal sealed class StorageShares(BatchStore store)
 #endif
         return isDivided ? own with { Limits = Divide(topic, own.Bytes!.Value, cluster) } : own;
     }
+
+    public bool HasWaitingRetention(ClusterFile cluster, Topic topic) => cluster.WaitingOwnerOf(topic) is not null
+        && OwnPolicyOf(cluster, topic).Keeping(cluster.EnforcedPromiseOf(topic)) != RetentionPolicy.KeepAll;
 
     private RetentionPolicy OwnPolicyOf(ClusterFile cluster, Topic topic)
     {

@@ -184,6 +184,7 @@ public static class NodeHost
             new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.WriteBacks, topics, slowReaders, status, listings, instruments, lifetime)
             {
                 IsServingReaders = () => driver.IsServingReaders,
+                MayServe = driver.MayServe,
                 Keeper = keeper,
                 Space = space,
                 StoreBytes = () => tiering?.BytesRead ?? 0,

@@ -144,9 +144,8 @@ internal sealed class PublishValidator(
         : Directory?.Held.WhyNoRoom(stream);
 
     private ValidatedFrame OnVerified(SignedBatch signed, VerifiedBatch batch) =>
-        batch.Statement.Statement.Header.Topic == ClusterDirectory.Topic && Rules.Directory.IsUsed
-            && Directory?.WhyRefused(batch) is { } why
-            ? Refuse(signed, new Refusal(batch.Reference.Slot, RefusalReason.OverLimit, Text: why))
+        batch.Statement.Statement.Header.Topic == ClusterDirectory.Topic && Directory?.WhyRefused(batch) is { } refusal
+            ? Refuse(signed, refusal)
             : ValidatedFrame.Of(new BatchInput(batch));
 
     /// <summary>E9: a receiver asks which batches of earlier epochs this witness stores.</summary>

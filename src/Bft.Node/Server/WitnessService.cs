@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Storage;
 using Bft.Wire.Frames;
@@ -37,6 +38,9 @@ internal sealed class WitnessService(
     /// <summary>E10: tells whether the witness is a member that has taken over.</summary>
     public Func<bool> IsServingReaders { get; init; } = () => true;
 
+    /// <inheritdoc cref="WitnessDriver.MayServe"/>
+    public Predicate<Topic> MayServe { get; init; } = static _ => true;
+
     /// <inheritdoc cref="RangeWriter{T}.StoreBytes"/>
     public Func<long> StoreBytes { get; init; } = static () => 0;
 
@@ -66,8 +70,11 @@ internal sealed class WitnessService(
             {
                 AuthenticatedCaller session =
                     await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
-                FetchAnswers answers =
-                    new(identity.WithoutDirectory(), store, session.Client, session.Peer) { Present = () => identity.Cluster };
+                FetchAnswers answers = new(identity.WithoutDirectory(), store, session.Client, session.Peer)
+                {
+                    Present = () => identity.Cluster,
+                    MayServe = MayServe,
+                };
                 FetchCall call = new(answers, RangeWriterOf(responseStream, session, context));
                 await _reading.RunAsync(session.Client, () =>
                     CallRights.RunAsync(identity, session, allowed => call.RunAsync(requestStream, allowed), over));
@@ -258,6 +265,9 @@ internal sealed class WitnessService(
             SubscriptionFeed feed = new(store, () => identity.Cluster, start, identity.Parties, memory)
             {
                 Guard = session.Peer is null ? new CopyGuard(store, () => identity.Cluster, session.Client) : null,
+
+                // The change that ends the wait may take the right away, and the call ends only a moment later.
+                MayServe = () => session.Peer is not null || (MayServe(start.Topic) && identity.Cluster.MayRead(start.Topic, session.Client)),
             };
             Subscription subscription = new(feed, watch.Signal, limits.HeartbeatInterval, writer);
             await CallRights.RunAsync(

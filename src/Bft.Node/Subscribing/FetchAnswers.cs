@@ -19,6 +19,12 @@ internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, Public
     /// <inheritdoc cref="PublishValidator.Present"/>
     public Func<ClusterFile>? Present { get; init; }
 
+    /// <inheritdoc cref="WitnessDriver.MayServe"/>
+    public Predicate<Topic> MayServe { get; init; } = static _ => true;
+
+    /// <summary>D11: tells whether the answer would be empty only because the witness is checking its directory.</summary>
+    public bool MustWait(FetchFrame fetch) => store.TryFind(fetch.Stream, out StreamLog? log) && log.Tip is not null && MustWait(log);
+
     /// <summary>The answer, made as it is enumerated. False when the client may not read the stream's topic.</summary>
     public bool TryAnswer(FetchFrame fetch, [NotNullWhen(true)] out IEnumerable<Served<IFetchReply>>? frames)
     {
@@ -30,6 +36,10 @@ internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, Public
         else if (!store.TryFind(fetch.Stream, out StreamLog? log) || log.Tip is null)
         {
             frames = [new Served<IFetchReply>(new FetchedFrame(fetch.Stream, null, IsUnknownStream: true))];
+        }
+        else if (MustWait(log))
+        {
+            frames = [new Served<IFetchReply>(new FetchedFrame(fetch.Stream, null))];
         }
         else if (MayRead(log) && (peer is not null || !fetch.WithBodies || !CopyGuard.AppliesTo(log.Header.Topic)))
         {
@@ -95,6 +105,8 @@ internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, Public
 
         yield return new Served<IFetchReply>(new FetchedFrame(fetch.Stream, highest));
     }
+
+    private bool MustWait(StreamLog log) => peer is null && !MayServe(log.Header.Topic);
 
     private bool MayRead(StreamLog log) => peer is not null || (Present?.Invoke() ?? cluster).MayRead(log.Header.Topic, client);
 

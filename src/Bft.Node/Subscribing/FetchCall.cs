@@ -6,11 +6,18 @@ namespace Bft.Node;
 /// <summary>Answers fetches, each in turn.</summary>
 internal sealed class FetchCall(FetchAnswers answers, RangeWriter<IFetchReply> writer)
 {
+    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(10);
+
     /// <exception cref="RpcException">The client asked for what it may not read, or sent what no client should send.</exception>
     public async Task RunAsync(IAsyncStreamReader<IFetchRequest> requests, CancellationToken cancellationToken)
     {
         while (await requests.MoveNext(cancellationToken))
         {
+            while (requests.Current is FetchFrame early && answers.MustWait(early))
+            {
+                await Task.Delay(Poll, cancellationToken);
+            }
+
             switch (requests.Current)
             {
                 case FetchFrame fetch when answers.TryAnswer(fetch, out IEnumerable<Served<IFetchReply>>? frames):

@@ -73,6 +73,9 @@ internal sealed class SubscriptionFeed
     /// <summary>M3: it is null for a witness, which reads everything.</summary>
     public CopyGuard? Guard { get; init => field = CopyGuard.AppliesTo(_topic) ? value : null; }
 
+    /// <summary>D11: tells whether the reader may get bodies now. Until then they stay due.</summary>
+    public Func<bool> MayServe { get; init; } = static () => true;
+
     /// <summary>Whether the call is sent tips and no bodies.</summary>
     public bool IsTipsOnly => !_withBodies;
 
@@ -117,13 +120,14 @@ internal sealed class SubscriptionFeed
             return [new(new EndFrame(EndReason.OverLimit, _memory!.Refusal))];
         }
 
-        if (_withBodies && _cursors.Count > 0 && Guard?.WhyRefused(_topic) is { } why)
+        bool servesBodies = _withBodies && MayServe();
+        if (servesBodies && _cursors.Count > 0 && Guard?.WhyRefused(_topic) is { } why)
         {
             IsOver = true;
             return [new(new EndFrame(EndReason.NotAllowed, why))];
         }
 
-        IEnumerable<Served<ISubscribeReply>> round = _withBodies ? Bodies() : Tips();
+        IEnumerable<Served<ISubscribeReply>> round = servesBodies ? Bodies() : _withBodies ? [] : Tips();
         round = _purge is null || _isPurgeTold ? round : round.Prepend(new Served<ISubscribeReply>(_purge));
         _isPurgeTold = true;
         return DirectoryNews() is [var news] ? round.Prepend(news) : round;

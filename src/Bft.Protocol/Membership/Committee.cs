@@ -81,6 +81,9 @@ public sealed class Committee
     /// <summary>B2: the lowest incarnation counter of the present era.</summary>
     internal ulong EraStart { get; private init; }
 
+    /// <summary>B8: the number of restores that each organisation must have confirmed.</summary>
+    internal int EraToConfirm { get; private init; }
+
     /// <summary>B4: the first epoch from which only restores lead to this one, so that it has the same keys.</summary>
     internal Epoch KeysSince { get; private init; }
 
@@ -175,6 +178,7 @@ public sealed class Committee
         Chain = (byte[])[.. Chain.Span, .. proof.Encode()],
         Restores = proof.Change.IsRestore ? [.. Restores, proof.Change.Epoch] : Restores,
         EraStart = proof.Change.IsRestore ? EraStart + Incarnation.EraLength : EraStart,
+        EraToConfirm = proof is { Change.IsRestore: true, Attempt: >= Votes.RestoreAttempt } ? Restores.Count + 1 : EraToConfirm,
         KeysSince = proof.Change.IsRestore ? KeysSince : proof.Change.Epoch,
     };
 

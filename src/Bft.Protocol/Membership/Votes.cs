@@ -25,6 +25,9 @@ public enum VoteKind : byte
 /// <param name="Signatures">The voters and their signatures, in index order. They are not verified yet.</param>
 public sealed record Votes(CommitteeChange Change, VoteKind Kind, uint Attempt, IReadOnlyList<(WitnessIndex Witness, Signature Signature)> Signatures)
 {
+    /// <summary>B8: the attempt in which operators declare a restore. After one of attempt 1, no organisation waits.</summary>
+    internal const uint RestoreAttempt = 2;
+
     private const int StatementLength = StatementTag.Length + (2 * Digest.Length) + 4 + 1 + 1;
 
     /// <summary>Creates the proposal that operators approve.</summary>

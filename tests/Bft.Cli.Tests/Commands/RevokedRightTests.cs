@@ -13,7 +13,7 @@ public sealed class RevokedRightTests
         await cluster.StartAsync(0, 1, 2, 3);
         await cluster.OkAsync("client", "add", "alice");
 
-        BftResult topic = await cluster.OkAsync("topic", "add", "news", "--publish", "alice", "--dry-run");
+        BftResult topic = await cluster.OkAsync("topic", "add", "news", "--publish", "alice", "--read", "client", "--dry-run");
         Assert.Contains("client loses the right to publish to news.", topic.Output, StringComparison.Ordinal);
         Assert.Equal(["client"], await RevokedByAsync("group add mill --members alice --dry-run"));
         Assert.Empty(await RevokedByAsync("group add mill --add-members alice --dry-run"));

@@ -67,6 +67,43 @@ public sealed class RestoreTests : IDisposable
         Assert.False(verified.GetProperty("whole").GetBoolean());
     }
 
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task B8_clients_and_retention_wait_until_the_admin_has_confirmed_the_directory()
+    {
+        await _cluster.StartAsync(All);
+        await OkAsync("client add carol");
+        await OkAsync("client add dave");
+        await OkAsync("topic add log --publish client,dave --read client,carol,dave --retain-bytes 1");
+        await OkAsync("topic add kept --retain-age 10s");
+        await OkAsync("publish kept old");
+        StopAndBackUp(All);
+        await _cluster.StartAsync(All);
+        await OkAsync("topic edit kept --retain-age none");
+        await OkAsync("topic edit log --retain-bytes none");
+        await OkAsync("client remove carol");
+
+        await RestoreAsync();
+
+        await OkAsync("publish log one");
+        await OkAsync("publish log two");
+        Task<BftResult> waiting = OkAsync("publish log three --identity dave --timeout 120");
+        BftResult[] early = await Task.WhenAll(((string[])["subscribe log", "subscribe log --until-end", "publish log early"])
+            .Select(line => _cluster.RunAsync([.. line.Split(' '), "--identity", "carol", "--timeout", "12"])));
+        Assert.All(early, result =>
+        {
+            Assert.True(result is { ExitCode: not 0, Output: "" }, result.ToString());
+            Assert.True(result.Error.Contains("`bft directory confirm`", StringComparison.Ordinal), result.ToString());
+        });
+
+        Assert.Contains("Remove the client carol", (await OkAsync("directory confirm")).Output);
+        await waiting;
+        Assert.Equal("old", (await OkAsync("subscribe kept --until-end --raw")).Output);
+        Assert.Contains("onetwo", (await OkAsync("subscribe log --until-end --raw --identity dave")).Output);
+        Assert.NotEqual(0, (await _cluster.RunAsync("subscribe", "log", "--until-end", "--identity", "carol")).ExitCode);
+        Assert.Contains("nothing to change", (await OkAsync("directory confirm")).Output);
+    }
+
     public void Dispose() => _cluster.Dispose();
 
     private Task<BftResult> OkAsync(string line) => _cluster.OkAsync(line.Split(' '));

@@ -12,7 +12,7 @@ public sealed class AuthorTests
         using TestCluster cluster = new();
         await cluster.StartAsync(0, 1, 2, 3);
         await cluster.OkAsync("client", "add", "alice");
-        await cluster.OkAsync("topic", "add", "deals", "--publish", "alice");
+        await cluster.OkAsync("topic", "add", "deals", "--publish", "alice", "--read", "client");
         await cluster.OkAsync("publish", "deals", "sold", "--identity", "alice", "--receipt", cluster["receipt"]);
         await cluster.OkAsync("client", "rotate", "alice");
         await cluster.OkAsync("export", "$bft/directory", "--out", cluster["whole"]);

@@ -128,7 +128,7 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
         }
 
         await OkAsync($"topic remove {topic} --yes");
-        await OkAsync($"client remove {guest}");
+        await OkAsync($"client remove {guest} --yes");
     }
 
     private async Task StartReferenceAsync()

@@ -87,43 +87,67 @@ public sealed class DirectoryTests : DirectoryCluster
     public async Task D3_records_that_bypass_the_checks_change_nothing_and_are_reported()
     {
         (BftClient alice, BftClient mallory) = (await AddAsync("alice@acme"), await AddAsync("mallory@globex"));
-        DirectoryEntry[] hostile =
+        DirectoryEntry[] closing =
         [
             new DirectoryTopic(Orders.Name, ["*"], ["*"]), new DirectoryTopic("*", ["*"], ["*"]),
             new DirectoryTopic("inbox/alice@acme", [], ["*"]),
-            new Removal(EntryKind.Client, "alice@acme"), new TopicPurge(Orders.Name),
-            EntryOf(alice, "alice@acme") with { Name = "alice@globex" },
+            new Removal(EntryKind.Client, "alice@acme"), new Confirmation("acme"),
         ];
 
-        await PublishRawAsync(Globex, "globex", hostile);
-        await PublishRawAsync(Globex, "acme", hostile[0]);
+        // D7: such a record would close another's entry, so it gets no certificate.
+        foreach (DirectoryEntry entry in closing)
+        {
+            await Assert.ThrowsAsync<PublishRefusedException>(() => PublishRawAsync(Globex, "globex", entry));
+        }
+
+        await Assert.ThrowsAsync<PublishRefusedException>(() => PublishRawAsync(Globex, "acme", closing[0]));
+        await PublishRawAsync(Globex, "globex", new TopicPurge(Orders.Name), EntryOf(alice, "alice@acme") with { Name = "alice@globex" });
         await PublishAsync(Globex, ClusterDirectory.Topic.Name, "junk");
 
-        Assert.Equal(8, (await Globex.Directory.ReadLogAsync(Token)).Count(one => one.Problem is not null));
+        Assert.Equal(3, (await Globex.Directory.ReadLogAsync(Token)).Count(one => one.Problem is not null));
         Assert.Equal("alice@acme", (await alice.Directory.RefreshAsync(Token)).ClientOf(alice.Identity)?.Name);
         await Assert.ThrowsAsync<PublishRefusedException>(() => PublishAsync(mallory, Orders.Name, "x"));
         await Assert.ThrowsAsync<PublishRefusedException>(() => PublishAsync(mallory, ClusterDirectory.Topic.Name, "x"));
         await Assert.ThrowsAsync<SubscriptionRefusedException>(() => ReadAsync(mallory, "inbox/alice@acme"));
-        await UntilAsync(() => Task.FromResult(Log.Count(line => line.Contains("are ignored", StringComparison.Ordinal)) == 12));
+        await UntilAsync(() => Task.FromResult(Log.Count(line => line.Contains("are ignored", StringComparison.Ordinal)) == 8));
     }
 
     [Fact]
-    public async Task D2_what_was_published_before_the_cluster_had_organisations_grants_nothing()
+    public async Task D7_nobody_publishes_to_the_directory_of_a_cluster_without_organisations()
     {
-        string whole = await File.ReadAllTextAsync(Cluster.ClusterFilePath, Token);
         await RestartAsync(text => ClusterFile.Parse(text, "x").WithOrganisations([]).ToYaml());
-        (BftClient listed, BftClient mallory) = (Cluster.Connect("listed"), Connect());
-        await PublishRawAsync(listed, "acme", EntryOf(mallory, "mallory@acme"), new DirectoryTopic("acme/*", ["*"], ["*"]));
 
-        await RestartAsync(_ => whole);
+        await Assert.ThrowsAsync<PublishRefusedException>(
+            () => PublishRawAsync(Cluster.Connect("listed"), "acme", new DirectoryTopic("acme/*", ["*"], ["*"])));
+    }
 
-        Assert.Equal(
-            2, (await listed.Directory.ReadLogAsync(Token))
-                .Count(one => one.Problem == "The signer is not an admin of acme."));
-        Assert.Empty(listed.Cluster.Directory.Topics);
-        Assert.True(
-            (await Assert.ThrowsAsync<TooFewAnswersException>(() => mallory.GetTopicsAsync(cancellationToken: Token)))
-                .IsRefusal);
+    [Fact]
+    public async Task D2_a_former_admins_topic_is_closed_also_at_a_witness_without_its_disk_until_a_present_admin_decides()
+    {
+        BftClient listed = Cluster.Connect("listed"), next = Connect();
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Orders.Name, ["listed"], [])));
+        await PublishAsync(listed, Orders.Name, "secret");
+        await RestartAsync(text => text.Replace($"{Acme.Identity}", $"{next.Identity}", StringComparison.Ordinal));
+        await Cluster.StopWitnessAsync(3);
+        Directory.Delete(Cluster.DataDirectoryOf(3), recursive: true);
+        await Cluster.StartWitnessAsync(3, Token);
+
+        // This client takes the wider entry of its cluster.yaml for granted, so the refusal is the witnesses' own.
+        await using BftClient stranger = BftClient.Connect(
+            listed.Options with { Cluster = ClusterFile.Load(Cluster.ClusterFilePath), DataDirectory = null });
+        await Assert.ThrowsAsync<SubscriptionRefusedException>(() => ReadAsync(stranger, Orders.Name, new()));
+        await UntilAsync(async () =>
+        {
+            // A witness names the closed entries when it starts.
+            await Cluster.StopWitnessAsync(3);
+            Log.Clear();
+            await Cluster.StartWitnessAsync(3, Token);
+            await Task.Delay(500, Token);
+            return Log.Any(line => line.Contains("entries of the directory are closed", StringComparison.Ordinal));
+        });
+
+        await next.Directory.ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Orders.Name, [], ["listed"])), Token);
+        Assert.Equal(["secret"], await ReadAsync(stranger, Orders.Name));
     }
 
     [Fact]

@@ -110,7 +110,9 @@ public sealed class ProofTests : DirectoryCluster
         await PublishRawAsync(Acme, "acme", Brief(Rates), Brief("acme/other"));
         await PublishAsync(Listed, "acme/other", "deleted");
         await UntilAsync(async () => await ReadAsync(Listed, "acme/other") is []);
-        await RestartAsync(text => text.Replace($"{Acme.Identity}", $"{Connect().Identity}", StringComparison.Ordinal));
+        BftClient next = Connect();
+        await RestartAsync(text => text.Replace($"{Acme.Identity}", $"{next.Identity}", StringComparison.Ordinal));
+        await next.Directory.ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Rates, [], ["*"])), Token);
 
         Assert.Equal(["one", "two"], await ReadAsync(Listed, Rates));
         Assert.NotNull((await Listed.Directory.RefreshAsync(Token)).PromiseOf(new Topic(Rates)));

@@ -81,7 +81,7 @@ public sealed class DirectoryClientTests : DirectoryTest
         MessageBus cat = Start("cat");
         await RefusesAsync("bft group add saw --add-members cat@acme", () => cat.OpenConsumerAsync(Jobs, new() { Group = "saw" }));
         await RefusesAsync("bft group edit mill@acme --add-members cat@acme", () => cat.OpenConsumerAsync(Jobs, Mill));
-        await RefusesAsync("bft topic add dead/solo@acme", () => cat.OpenConsumerAsync(Jobs, new() { Name = "solo" }));
+        await RefusesAsync("bft topic add dead/solo@acme --add-publish cat@acme`", () => cat.OpenConsumerAsync(Jobs, new() { Name = "solo" }));
         await ChangeAsync(edit => edit.SetGroup(new DirectoryGroup("mill", ["ben", "cat"])));
         await using (Consumer consumer = await cat.OpenConsumerAsync(Jobs, Mill))
         {

@@ -15,6 +15,7 @@ internal sealed record SeenRecord(Slot Slot, PublicKey Signer, string Organisati
     public const int Closing = 6;
     public const int Promise = 7;
     public const int Consumers = 8;
+    public const int Confirmation = 11;
     public const int Removed = 0x80;
 
     public PublicKey Key { get; init; }

@@ -9,7 +9,7 @@ namespace Bft.Sim;
 /// <summary>
 /// D6, E13: a batch that a client signs after its removal is complete gets no certificate, and neither does one in a
 /// stream whose closing is complete (X1). The checker also tests each reason for that, because a certificate takes
-/// several mistakes at once.
+/// several mistakes at once. D11: a witness serves a topic only with the changes that were complete before it had any of it.
 /// </summary>
 internal sealed class Revocation : Checker
 {
@@ -18,6 +18,8 @@ internal sealed class Revocation : Checker
     private readonly Dictionary<BatchRef, int[]> _late = []; // with the admins that had removed the signer or closed the stream
     private readonly HashSet<int> _formerAdmins = [];
     private readonly HashSet<(int Witness, BatchRef Batch)> _acked = [];
+    private readonly Dictionary<int, int> _dueAtStart = []; // the number of complete changes
+    private readonly Dictionary<(int Witness, Topic Topic), int> _dueInTopic = []; // the same
 
     public override string Name => "revocation";
 
@@ -86,13 +88,40 @@ internal sealed class Revocation : Checker
         }
     }
 
+    public override void OnReplayed(int witness, ulong mark, bool isDiskLost) => _dueAtStart[witness] = Facts.Changes.Completed.Count;
+
+    public override void OnStored(int witness, StoredTip tip) => _dueInTopic.TryAdd((witness, tip.Header.Topic), Facts.Changes.Completed.Count);
+
     public override void OnServed(int witness, int client, ChannelKind channel, IFrame frame)
     {
+        if (frame is BodyFrame served && Facts.Changes.Completed.Count > 0 && Facts.Sightings.AnyOf(served.Slot.Stream) is { } stream)
+        {
+            OnServing(witness, stream.Topic);
+        }
+
         if (frame is BodyFrame body && Facts.KeyOfClient(client) is var key && Facts.IsTenant(key)
             && Facts.Sightings.AnyOf(body.Slot.Stream) is { Topic: var topic }
             && !Facts.Changes.Rules[witness].RightOf(key, topic).MayRead)
         {
             Fail($"{NameOf(witness)} served '{topic}' to {NameOf(client)} against its own directory (D6).", witness, client);
+        }
+    }
+
+    /// <summary>D11: a witness serves a topic, or would do so if a reader asked.</summary>
+    public void OnServing(int witness, Topic topic)
+    {
+        if (topic.Name == "$bft/directory" || Facts.Changes.Rules[witness].Organisations.Count == 0)
+        {
+            return;
+        }
+
+        int due = Math.Max(_dueAtStart.GetValueOrDefault(witness), _dueInTopic.GetValueOrDefault((witness, topic)));
+        foreach ((Slot slot, int admin, _) in Facts.Changes.Completed.Take(due))
+        {
+            if (!_formerAdmins.Contains(admin) && !HasRead(witness, slot))
+            {
+                Fail($"{NameOf(witness)} serves '{topic}' without the complete change in {slot} (D11).", witness);
+            }
         }
     }
 

@@ -26,6 +26,11 @@ internal sealed class SameRules : Checker
             {
                 Facts.Probe("stranger's change stored (D2)", witness);
             }
+
+            if (Facts.Changes.Records.Find(one => one.Slot == stored.Certificate.Batch.Slot && IsForeign(one)) is { } foreign)
+            {
+                Fail($"{NameOf(witness)} stores an admin's record for '{foreign.Name}', which closes another's entry (D7).", witness);
+            }
         }
     }
 
@@ -34,7 +39,8 @@ internal sealed class SameRules : Checker
 
     public override void OnRules(int party, AppliedRules applied)
     {
-        OwnRules rules = Facts.Changes.Rules[party] = new OwnRules(applied.Organisations, applied.Tips, Facts.Changes.Records);
+        OwnRules rules = Facts.Changes.Rules[party] =
+            new OwnRules(applied.Organisations, applied.Tips, Facts.Changes.Records, applied.VoidTips, applied.Restores);
         foreach (Slot tip in applied.Tips.Where(tip => !Facts.Changes.IsCertified(tip)))
         {
             Fail($"{NameOf(party)} has applied the change in {tip}, which is not certified (D6).", party);
@@ -54,7 +60,7 @@ internal sealed class SameRules : Checker
             if (right != due)
             {
                 Fail($"{NameOf(party)} takes the key {right.Key.ToString()[..8]} in '{right.Topic}' for {Text(right)}, "
-                    + $"but the changes that it has read make it {Text(due)} (D1 to D4).", party);
+                    + $"but the changes that it has read make it {Text(due)} (D1 to D4, B8).", party);
             }
         }
     }
@@ -74,6 +80,9 @@ internal sealed class SameRules : Checker
 
     private static string Text(Right right) =>
         $"{right.Name ?? "nobody"} (publish: {right.MayPublish}, read: {right.MayRead})";
+
+    private bool IsForeign(SeenRecord record) => record.Kind % SeenRecord.Removed is SeenRecord.Client or SeenRecord.Topic
+        && Facts.Organisations.Any(owner => owner.Admins.Contains(record.Signer) && !OwnRules.Counts(record, owner));
 
     private IEnumerable<(int Witness, Slot Slot)> Unread()
     {
