@@ -45,7 +45,8 @@ internal static class Checkers
 
     /// <summary>Tells whether a checker applies to a run with restores. The others assume that disks keep what is durable.</summary>
     public static bool SurvivesRestores(Checker checker) => checker
-        is Consistency or Integrity or NoDuplication or CertificateValidity or Bounded or Accountability or NoCrash or Authenticity or Restores;
+        is Consistency or Integrity or NoDuplication or CertificateValidity or Bounded or Accountability or NoCrash or Authenticity or Restores
+            or SameRules;
 
     /// <exception cref="ArgumentException">There is no such checker.</exception>
     public static int ExitCodeOf(string name) => Array.IndexOf(Names, name) is var index and >= 0
