@@ -34,10 +34,10 @@ internal sealed class MessageMap(Hub hub)
     /// <param name="packet">A PUBLISH whose alias is resolved.</param>
     /// <param name="user">Who sent it.</param>
     /// <param name="origin">Marks the message for a session that does not want its own.</param>
-    /// <param name="mark">The encoded <see cref="PacketMark"/> of a durable session's message at QoS 2.</param>
+    /// <param name="mark">Lets the next run know that a will or a message at QoS 2 is published.</param>
     /// <returns>Null for the state of a bridge, if that has no place here.</returns>
     /// <exception cref="MqttRefusal">The message cannot be published.</exception>
-    public Publication? ToPublication(MqttPublishPacket packet, User user, byte[]? origin, byte[]? mark = null)
+    public Publication? ToPublication(MqttPublishPacket packet, User user, byte[]? origin, MessageHeader? mark = null)
     {
         (Topic Topic, string Subject)? target = hub.Names.Resolve(packet.Topic);
         if (target is not var (topic, subject) || !user.MayPublish(topic) || !hub.Writer.MayPublish(topic))
@@ -64,7 +64,11 @@ internal sealed class MessageMap(Hub hub)
         Add(ResponseHeader, packet.ResponseTopic is { } response ? Encoding.UTF8.GetBytes(response) : null);
         Add(CorrelationHeader, packet.CorrelationData);
         Add(OriginHeader, origin);
-        Add(PacketMark.Header, mark);
+        if (mark is { } known)
+        {
+            (headers ??= []).Add(known);
+        }
+
         string? id = null;
         foreach (MqttUserProperty property in packet.UserProperties ?? [])
         {

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Bft.Client;
+using Bft.Protocol.Bodies;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
 
@@ -252,7 +253,7 @@ internal sealed partial class MqttConnection
     {
         Ack ack = new(publish.PacketIdentifier, (int)publish.QualityOfServiceLevel);
         DeliveryQueue queue = arrival.Session.Queue;
-        byte[]? header = queue.IsSaved ? arrival.Mark?.Encode(queue.Origin) : null;
+        MessageHeader? header = queue.IsSaved && arrival.Mark is { } saved ? new(PacketMark.Header, saved.Encode(queue.Origin)) : null;
         if (_broker.Messages.ToPublication(publish, _client.User, arrival.Origin, header) is not { } publication)
         {
             return new(ack, null);

@@ -39,10 +39,10 @@ internal sealed class Broker
     public Broker(Hub hub)
     {
         (Hub, Messages, _router) = (hub, new MessageMap(hub), new Router(hub));
-        (_wills, _subscriptions) = (new Wills(hub, Messages), new Subscriptions(_router, _due.Set));
+        _earlier = new EarlierMessages(hub);
+        (_wills, _subscriptions) = (new Wills(hub, Messages, _earlier), new Subscriptions(_router, _due.Set));
         _sessions = new SavedSessions(_router, _subscriptions).Load();
         _expiring = [.. _sessions.Values.Where(session => session.ExpirySeconds != uint.MaxValue)];
-        _earlier = new EarlierMessages(hub);
         foreach (MqttSession session in _sessions.Values)
         {
             _durable[KeyOf(session.Queue.Origin)] = session;
@@ -57,6 +57,7 @@ internal sealed class Broker
         hub.OnRead += (feed, entry) => Messages.ReportLosses(feed, entry, hasSubscribers: _subscriptions.Count > 0);
         hub.OnRead += _router.Route;
         hub.OnRead += (_, entry) => ReadMark(entry);
+        hub.OnRead += (_, entry) => _wills.OnRead(entry);
         hub.OnGap += _router.OnGap;
         hub.OnPurged += OnPurged;
         hub.Access.Changed += OnUsersChanged;

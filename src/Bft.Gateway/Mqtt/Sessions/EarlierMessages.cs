@@ -3,7 +3,7 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
-/// <summary>G10: lets a topic's feed read what earlier runs had in flight, before a repeated packet counts as new. Thread-safe.</summary>
+/// <summary>G10: lets a topic's feed read what earlier runs had in flight, before this run publishes it again. Thread-safe.</summary>
 internal sealed class EarlierMessages(Hub hub)
 {
     /// <summary>P7: a publisher that opens finishes the batches which only one witness has, but does not say when.</summary>

@@ -1,4 +1,6 @@
 using System.Buffers;
+using System.Text;
+using System.Text.Json.Serialization;
 using Bft.Protocol.Bodies;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
@@ -11,6 +13,11 @@ internal sealed record Will(
     string? ContentType, string? ResponseTopic, byte[]? CorrelationData, uint ExpirySeconds, bool IsUtf8, MessageHeader[] Properties)
 {
     public const string Kind = "will";
+    public const string Header = "mqtt-will";
+
+    /// <summary>Names it in its message, so that the next run does not publish it again.</summary>
+    [JsonIgnore]
+    public string Mark => FormattableString.Invariant($"{Since.UtcTicks:x}-{Number:x}");
 
     /// <summary>When it is published, or null while its connection lasts.</summary>
     public DateTimeOffset? DueAt { get; init; }
@@ -47,5 +54,6 @@ internal sealed record Will(
             UserProperties = [.. Properties.Select(property => new MqttUserProperty(property.Name, property.Value))],
         },
         user,
-        Origin);
+        Origin,
+        new MessageHeader(Header, Encoding.ASCII.GetBytes(Mark)));
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using Bft.Client;
 
 namespace Bft.Gateway;
@@ -8,12 +9,15 @@ namespace Bft.Gateway;
 /// lock.
 /// </summary>
 /// <remarks>A will stays saved until it is certified, so neither a crash nor a lost quorum leaves a dead device "online".</remarks>
-internal sealed class Wills(Hub hub, MessageMap messages)
+internal sealed class Wills(Hub hub, MessageMap messages, EarlierMessages earlier)
 {
     private readonly Dictionary<string, Will> _delayed = new(StringComparer.Ordinal); // bound: the sessions
     private readonly Dictionary<string, Task> _last = new(StringComparer.Ordinal); // bound: the connections, and _sending
     private readonly Dictionary<string, Task> _byName = new(StringComparer.Ordinal); // bound: _sending
     private readonly HashSet<Task> _sending = []; // bound: the limit on sessions
+
+    /// <summary>The marks of the last run's wills that no feed has read.</summary>
+    private readonly HashSet<string> _unread = new(StringComparer.Ordinal); // bound: the saved wills
 
     public Task Sent => Task.WhenAll([.. _sending]);
 
@@ -29,6 +33,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
             Will.Kind, (key, will) => saved.Add(will with { Number = hub.RestoreNumber(key), IsLeftOver = true }));
         foreach (Will will in saved.OrderBy(will => will.Number))
         {
+            _unread.Add(will.Mark);
             Send(will.ClientId);
             Delay(will);
             if (will.DelaySeconds == 0 || !hasSession(will.ClientId))
@@ -47,6 +52,14 @@ internal sealed class Wills(Hub hub, MessageMap messages)
     /// </summary>
     public Task DueFor(string name) => _byName.GetValueOrDefault(name, Task.CompletedTask);
 
+    public void OnRead(Entry entry)
+    {
+        if (_unread.Count > 0 && entry.FindHeader(Will.Header) is { } mark && hub.IsOwn(entry.Publisher))
+        {
+            _unread.Remove(Encoding.ASCII.GetString(mark.Span));
+        }
+    }
+
     public void Register(Will will) => hub.State.Put(Will.Kind, KeyOf(will), will);
 
     public void Discard(Will? will)
@@ -54,6 +67,7 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         if (will is not null)
         {
             hub.State.Put(Will.Kind, KeyOf(will), null);
+            _unread.Remove(will.Mark);
         }
     }
 
@@ -178,15 +192,19 @@ internal sealed class Wills(Hub hub, MessageMap messages)
         }
     }
 
-    /// <summary>A device may have moved to another gateway while this one was down, and its status there must stand.</summary>
+    /// <summary>
+    /// The last run may have sent the will just before its end. Or the device has moved to another gateway meanwhile, and
+    /// its status there must stand.
+    /// </summary>
     private async Task<bool> IsOutdatedAsync(Will will)
     {
         string[] topics = hub.Names.Resolve(will.Name) is var (topic, _) ? [topic.Name] : [];
         await hub.Topics.WaitUntilAsync(() => hub.Topics.AreReady(topics), hub.Stopped);
+        await Task.WhenAll(topics.Select(name => earlier.WhenReadAsync(new(name)))).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         using (hub.StateLock.Enter())
         {
-            return will.IsRetained && hub.Retained.Find(will.Name) is { } status
-                && !hub.IsOwn(status.Publisher) && status.Envelope.Time > will.Since;
+            return !_unread.Contains(will.Mark) || (will.IsRetained && hub.Retained.Find(will.Name) is { } status
+                && !hub.IsOwn(status.Publisher) && status.Envelope.Time > will.Since);
         }
     }
 }
