@@ -89,17 +89,17 @@ public sealed partial class ClusterFile
     /// <summary>B8: returns the organisation for which a key waits, in all topics or in this one. Otherwise null.</summary>
     internal string? WaitedFor(PublicKey key, Topic? topic = null)
     {
-        if (Committee.EraToConfirm == 0 || Directory.ManagedBy(key) is not null || ClientOf(key)?.Organisation is not { } own)
+        if (Committee.EraToConfirm == 0 || ClientOf(key)?.Organisation is not { } own)
         {
             return null;
         }
 
-        if (IsWaiting(own))
+        if (IsWaiting(own) && Directory.ManagedBy(key) is null)
         {
             return own;
         }
 
-        return topic is { } used ? WaitingOwnerOf(used) : null;
+        return topic is { } used && WaitingOwnerOf(used) is { } owner && owner != own ? owner : null;
     }
 
     /// <summary>B8: returns the owner of a topic if its restored entries may be out of date there. Otherwise null.</summary>

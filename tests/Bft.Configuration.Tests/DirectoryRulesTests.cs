@@ -344,6 +344,7 @@ public sealed class DirectoryRulesTests
         Assert.Equal(
             [false, false, false, true, true],
             new[] { (ours, alice), (theirs, alice), (ours, gus), (theirs, gus), (ours, Listed) }.Select(one => Cluster.MayRead(one.Item1, one.Item2)));
+        Assert.Equal((true, false), (Cluster.MayRead(ours, Acme), Cluster.MayRead(ours, Globex)));
         Assert.Contains("`bft directory confirm`", Cluster.HowToAllow(ours, gus, toRead: true), StringComparison.Ordinal);
 
         Raw(Second, 1, new Confirmation("acme"));

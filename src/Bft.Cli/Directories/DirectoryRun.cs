@@ -73,6 +73,14 @@ internal static class DirectoryRun
             CommandException.ThrowIf(
                 edit.RetiresOrderer && !session.Get(Yes) && !await Question.AskForAsync(session, "Type 'retire' to go on:", "retire"),
                 "that was not confirmed, so nothing was changed. Scripts pass --yes.");
+            if (edit.Confirmed is not null && edit.Organisation.Admins.Count > 1 && !session.Get(Yes))
+            {
+                Session.Warn("This repeats only what this admin had seen. The others check theirs with `bft directory lost`.");
+                CommandException.ThrowIf(
+                    !await Question.AskForAsync(session, "Type 'confirm' to go on:", "confirm"),
+                    "that was not confirmed, so nothing was changed. Scripts pass --yes.");
+            }
+
             string[] shown = [.. edit.Notes];
             DirectoryResult result = await CallAsync(
                 session, connection, stop => directory.ApplyAsync(edit, stop),

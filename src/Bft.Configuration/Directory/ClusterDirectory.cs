@@ -130,6 +130,27 @@ public sealed class ClusterDirectory
     internal bool HasVoidConsumers(string pattern) =>
         !Void.Newest.IsEmpty && ClosedAs(new(EntryKind.Consumers, pattern)) is TopicConsumers { Consumers: [_, ..] };
 
+    /// <summary>D2: tells whether a void record has closed a topic or its list of consumers, so that it keeps everything.</summary>
+    /// <remarks>An entry beyond the limit is closed too, but an admin could cause that in order to escape its share.</remarks>
+    internal bool IsUndecided(Topic topic)
+    {
+        if (Void.Newest.IsEmpty)
+        {
+            return false;
+        }
+
+        if (BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Progress or BuiltInTopics.Dead, var group) && IsVoid(new(EntryKind.Group, group)))
+        {
+            return true;
+        }
+
+        // A prefix does not apply to a built-in topic, which anybody may be able to fill.
+        return TopicFor(topic.Name) is { } entry && (entry.Name == topic.Name || !BuiltInTopics.Includes(topic.Name))
+            && (IsVoid(entry.Id) || HasVoidConsumers(entry.Name));
+
+        bool IsVoid(EntryId id) => Void.Newest.ContainsKey(id) && EntriesOf(OwnerOf(id))?.Records.ContainsKey(id) != true;
+    }
+
     /// <summary>Returns the entry with the topic's name, or else the one with its longest prefix. It may be a closed one.</summary>
     internal DirectoryTopic? TopicFor(string topic)
     {

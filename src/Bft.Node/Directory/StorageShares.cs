@@ -62,7 +62,8 @@ internal sealed class StorageShares(BatchStore store)
             long kept = promised?.OwnBytesOf(one) ?? 0;
             if (topics[false].Sum(topic => topic.BodyBytes) + BytesOf(sent[one.Name]) + kept > share)
             {
-                IEnumerable<StreamLog> logs = topics[false].SelectMany(topic => store.StoredIn(topic.Topic));
+                IEnumerable<StreamLog> logs =
+                    topics[false].Where(topic => !directory.IsUndecided(topic.Topic)).SelectMany(topic => store.StoredIn(topic.Topic));
                 FitShare(Begin(logs.Concat(sent[one.Name])), one, cluster, mayCut, kept);
             }
 

@@ -151,6 +151,23 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task D2_a_full_share_deletes_nothing_of_a_closed_topic()
+    {
+        BftClient next = Connect();
+        string[] large = [.. Enumerable.Repeat(new string('x', 15_000), 8)];
+        await OpenAsync(Orders.Name);
+        await PublishAsync(Acme, Orders.Name, large[..6]);
+        await RestartAsync(text => text.Replace($"{Acme.Identity}", $"{next.Identity}", StringComparison.Ordinal)
+            .Replace("{name: \"acme\",", "{name: acme, retainBytes: 100KB,", StringComparison.Ordinal));
+
+        await next.Directory.ChangeAsync(edit => edit.SetTopic(new DirectoryTopic("acme/new", ["*"], ["*"])), Token);
+        await PublishAsync(next, "acme/new", large);
+
+        await UntilAsync(async () => (await ReadAsync(next, "acme/new")).Length < large.Length);
+        Assert.Equal(6, (await next.GetTopicsAsync(Orders.Name, cancellationToken: Token)).Topics.Single().Messages);
+    }
+
+    [Fact]
     public async Task D2_a_new_admin_keeps_what_it_has_adopted_and_clients_follow_with_their_first_file()
     {
         (BftClient alice, BftClient next) = (await AddAsync("alice@acme"), Connect());
