@@ -43,7 +43,7 @@ internal static class ExitCodes
         (ExitCode.UnderQuorum, "fewer than a quorum of witnesses answered or are acknowledging batches"),
         (ExitCode.Evidence, "evidence of a faulty publisher or witness was found"),
         (ExitCode.Slower, "bench --compare: a result is over 10 % worse; plan --validate: a prediction is over 25 % off"),
-        (ExitCode.Replaced, "gateway: a newer process with the same key has taken over its AMQP queues"),
+        (ExitCode.Replaced, "gateway: a newer process with the same key has taken over"),
         (ExitCode.WorkFailed, "consume --count, reply --count: a job or request has failed"),
         (ExitCode.Timeout, "timed out without progress (see --timeout)"),
         (ExitCode.NodeSettings, "node: invalid cluster.yaml or option"),

@@ -25,8 +25,8 @@ internal static class GatewayState
         string name = topic.Name[BuiltInTopics.Gateway.Length..];
         if (cluster.ClientWithName(name) is not { } client)
         {
-            // What a former client has left must not fall under the entry for all topics.
-            return matched is { Pattern: "*" } ? null : matched;
+            // What a former client has left must not fall under a wider entry.
+            return matched?.Pattern == topic.Name ? matched : null;
         }
 
         DirectoryTopic builtIn = BuiltInTopics.OfGateway(BuiltInTopics.Gateway, name, []);

@@ -59,6 +59,9 @@ internal sealed class Entry : IRetainedMessage
     /// <summary>The incarnation counter of its stream, or 0 if that was not saved.</summary>
     public ulong Counter { get; set; }
 
+    /// <summary>Whether it was saved by a host with a key that this one lacks. It stays saved, and no client gets it.</summary>
+    public bool IsUndecryptable { get; private init; }
+
     public bool IsPurged { get; set; }
 
     public bool IsPossibleRepeat { get; init; }
@@ -119,7 +122,7 @@ internal sealed class Entry : IRetainedMessage
         };
     }
 
-    /// <summary>Makes the entry of a message that was saved. It has no position, and no name if it cannot be decrypted.</summary>
+    /// <summary>Makes the entry of a message that was saved. It has no position.</summary>
     public static Entry Restore(Topic topic, PublicKey publisher, Message message, NameMap names, MessageBus? bus = null)
     {
         _ = Envelope.Read(message, out Envelope envelope);
@@ -132,7 +135,8 @@ internal sealed class Entry : IRetainedMessage
             Message = plain is { } content ? content with { Headers = [.. OuterHeaders(message), .. content.Headers ?? []] } : message,
             Encrypted = isEncrypted ? new(message) : null,
             Envelope = envelope,
-            Name = isEncrypted && plain is null ? null : names.NameOf(topic, message.Subject),
+            IsUndecryptable = isEncrypted && plain is null,
+            Name = names.NameOf(topic, message.Subject),
         };
     }
 

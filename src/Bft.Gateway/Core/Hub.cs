@@ -2,6 +2,7 @@ using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Messaging;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -166,6 +167,18 @@ internal sealed class Hub : IDisposable
 
     /// <summary>Returns a number that is higher than all before, and than all that were restored.</summary>
     public long NextNumber() => Interlocked.Increment(ref _lastNumber);
+
+    /// <summary>Makes the entry of a saved message.</summary>
+    public Entry RestoreEntry(Topic topic, PublicKey publisher, Message message)
+    {
+        Entry entry = Entry.Restore(topic, publisher, message, Names, Bus);
+        if (entry.IsUndecryptable)
+        {
+            Monitoring.OnUndecryptable(topic);
+        }
+
+        return entry;
+    }
 
     /// <summary>Reads a number from a key of the saved state.</summary>
     public long RestoreNumber(string key)

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using Bft.Client;
 using Bft.Messaging;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
 namespace Bft.Gateway;
@@ -10,12 +11,14 @@ internal sealed class RetainedStore(Hub hub) : ISaved
 {
     public const string Kind = "retained";
     public const string LinksKind = "links";
+    public const string NoRoom = "The gateway has no room to retain the message. Delete others, or raise --limit retained-bytes.";
 
     private const int SweepIntervalMs = 1000;
 
     private readonly Dictionary<Topic, RetainedMessages<Entry>> _topics = []; // bound: the limit on topics
     private readonly NameTree<string> _names = new(); // bound: the budget
     private readonly RetainedBudget _budget = new(hub);
+    private readonly Dictionary<Topic, long> _markerBytes = []; // which give way to messages; bound: the limit on topics
     private HashSet<(Topic Topic, string Name)> _changed = []; // bound: the messages between two commits
     private long _sweepAt;
 
@@ -53,16 +56,31 @@ internal sealed class RetainedStore(Hub hub) : ISaved
 
     public void OnBatch(Topic topic, DeliveredBatch batch) => _topics.GetValueOrDefault(topic)?.OnBatch(batch);
 
-    public void Add(in Delivery delivery, Entry entry)
+    /// <summary>Tells whether a client's message can be retained. Ask before it is published, because it is acknowledged then.</summary>
+    public bool HasRoomFor(Topic topic, in Message message)
     {
-        if (_budget.Bytes + (2L * entry.Bytes) > hub.Limits.RetainedBytes && hub.Time.MonotonicMs >= _sweepAt)
+        if (message.Payload.IsEmpty || _budget.Bytes + Entry.BytesOf(message) <= hub.Limits.RetainedBytes)
         {
-            _sweepAt = hub.Time.MonotonicMs + SweepIntervalMs;
-            FreeExpired();
+            return true;
         }
 
+        SweepIfDue();
+        Entry entry = Entry.Restore(topic, hub.Client.Identity, message, hub.Names);
+        long replaced = entry.Name is null ? 0 : Find(entry.Name)?.Bytes ?? 0;
+        return entry.Bytes <= replaced + _markerBytes.GetValueOrDefault(topic) + _budget.RoomFor(entry);
+    }
+
+    public void Add(in Delivery delivery, Entry entry)
+    {
+        if (_budget.Bytes + (2L * entry.Bytes) > hub.Limits.RetainedBytes)
+        {
+            SweepIfDue();
+        }
+
+        // The clients' messages in flight have all found the same room, and each is acknowledged.
+        long inFlight = hub.IsOwn(entry.Publisher) ? hub.Limits.RetainedBytes + Limits.PublishBytes - _budget.Bytes : 0;
         RetainedMessages<Entry> messages = MessagesOf(entry.Topic);
-        messages.BytesMax = messages.NewestBytes + _budget.RoomFor(entry);
+        messages.BytesMax = messages.NewestBytes + Math.Max(_budget.RoomFor(entry), inFlight);
         if (!messages.Add(delivery, entry))
         {
             hub.Monitoring.OnDropped(entry.Topic, $"'{entry.Name}' is delivered but not retained. Raise --limit retained-bytes.");
@@ -79,7 +97,8 @@ internal sealed class RetainedStore(Hub hub) : ISaved
 
     public Entry? Find(string name) =>
         hub.Names.Resolve(name) is var (topic, _) && hub.Topics.Find(topic) is not { IsBarred: true }
-            ? _topics.GetValueOrDefault(topic)?.Find(name)
+            && _topics.GetValueOrDefault(topic)?.Find(name) is { IsUndecryptable: false } entry
+            ? entry
             : null;
 
     public DateTimeOffset TimeFor(Topic topic, string name) =>
@@ -93,6 +112,7 @@ internal sealed class RetainedStore(Hub hub) : ISaved
             if (messages.Bytes == 0)
             {
                 _topics.Remove(topic);
+                _markerBytes.Remove(topic);
             }
         }
     }
@@ -115,6 +135,24 @@ internal sealed class RetainedStore(Hub hub) : ISaved
         }
     }
 
+    private void SweepIfDue()
+    {
+        if (hub.Time.MonotonicMs >= _sweepAt)
+        {
+            _sweepAt = hub.Time.MonotonicMs + SweepIntervalMs;
+            FreeExpired();
+        }
+    }
+
+    private void Count(Entry entry, long bytes)
+    {
+        _budget.Count(entry, bytes);
+        if (entry.Message.Payload.IsEmpty)
+        {
+            _markerBytes[entry.Topic] = _markerBytes.GetValueOrDefault(entry.Topic) + bytes;
+        }
+    }
+
     private bool Restore(Topic topic, JsonObject saved)
     {
         if (!hub.Topics.Keeps(topic))
@@ -133,9 +171,9 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     {
         if (!_topics.TryGetValue(topic, out RetainedMessages<Entry>? messages))
         {
-            messages = _topics[topic] = new(0, (publisher, message) => Entry.Restore(topic, publisher, message, hub.Names, hub.Bus));
+            messages = _topics[topic] = new(0, (publisher, message) => hub.RestoreEntry(topic, publisher, message));
             messages.Changed = name => OnChanged(topic, name);
-            messages.Counted = _budget.Count;
+            messages.Counted = Count;
         }
 
         return messages;

@@ -57,6 +57,15 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
         }
     }
 
+    /// <inheritdoc cref="RetainedStore.HasRoomFor"/>
+    public bool MayRetain(Publication publication)
+    {
+        using (hub.StateLock.Enter())
+        {
+            return hub.Retained.HasRoomFor(publication.Topic, publication.Message);
+        }
+    }
+
     /// <summary>Returns a task that completes when the topic's feed will see what is published.</summary>
     /// <exception cref="TooManyTopicsException">The topic is new, and the gateway is at its limit.</exception>
     public Task Prepare(Topic topic) => hub.StateLock.Locked(() => hub.Topics.Open(topic)?.Positioned ?? Task.CompletedTask);

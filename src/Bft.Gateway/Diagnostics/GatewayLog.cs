@@ -147,6 +147,11 @@ internal static partial class GatewayLog
         + "They lack what came after that.")]
     public static partial void StateFromBackup(this ILogger log, string topic);
 
+    [LoggerMessage(772, LogLevel.Error,
+        "This host lacks the key of a saved message in topic {Topic}. It is not served, and its sessions wait. "
+        + "Copy the folder encryption-keys from the gateway that has saved it, and restart.")]
+    public static partial void SavedUndecryptable(this ILogger log, string topic);
+
     [LoggerMessage(742, LogLevel.Information,
         "Virtual host {Host} has {Queues} queues with {Messages} messages.")]
     public static partial void HostRestored(this ILogger log, string host, int queues, long messages);

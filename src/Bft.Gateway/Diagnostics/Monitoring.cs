@@ -150,6 +150,8 @@ internal sealed class Monitoring : IDisposable
 
     public void OnNotice(BusNotice notice) => Within(_losses)?.Notice(notice.Description);
 
+    public void OnUndecryptable(Topic topic) => Within(_losses)?.SavedUndecryptable(topic.Name);
+
     public void OnSessionLost(string client) => Within(_gaps)?.SessionLost(client);
 
     public void OnSessionRevoked(string client) => Within(_gaps)?.SessionRevoked(client);

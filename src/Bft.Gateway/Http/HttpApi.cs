@@ -191,6 +191,11 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
         Message message = http.Request.Message(body);
         message = isRetained ? message with { Headers = [.. message.Headers!, new(Entry.RetainHeader, "1"u8.ToArray())] } : message;
         message = new Envelope { Id = http.Request.Id(), Time = hub.Writer.TimeFor(topic, message.Subject, isRetained) }.Wrap(message);
+        if (isRetained && !hub.Writer.MayRetain(new(topic, message)))
+        {
+            throw new Problem(429, RetainedStore.NoRoom);
+        }
+
         PublishedMessage published = await hub.Writer.PublishAsync(new(topic, message), wantsReceipt, cancellationToken);
         await http.AnswerAsync(fields =>
         {

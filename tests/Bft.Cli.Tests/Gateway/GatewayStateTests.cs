@@ -107,8 +107,11 @@ public sealed class GatewayStateTests : IDisposable
     public async Task G9_a_restore_ends_only_the_session_whose_messages_waited_at_the_witnesses()
     {
         await _cluster.StartAsync(All);
-        using TestGateway gateway =
-            await new TestGateway(_cluster, "--topic", "busy", "--topic", "calm", "--limit", "queued-bytes=64KiB").StartAsync();
+        await _cluster.OkAsync("client", "add", "gw");
+        await _cluster.OkAsync("topic", "add", "busy", "--publish", "gw", "--read", "gw");
+        await _cluster.OkAsync("topic", "add", "calm", "--publish", "gw", "--read", "gw");
+        using TestGateway gateway = await new TestGateway(
+            _cluster, "--identity", "gw", "--topic", "busy", "--topic", "calm", "--limit", "queued-bytes=64KiB").StartAsync();
         await KeepAsync(gateway, "behind", "busy");
         _cluster.Stop(All);
         foreach (int witness in All)
@@ -179,5 +182,9 @@ public sealed class GatewayStateTests : IDisposable
         }
 
         await _cluster.StartAsync(All);
+        await _cluster.OkAsync("committee", "status", "--wait", "1m", "--index", "0");
+
+        // B8: the witnesses refuse the gateway's key until then.
+        await _cluster.OkAsync("directory", "confirm");
     }
 }

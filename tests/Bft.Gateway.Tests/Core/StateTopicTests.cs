@@ -1,9 +1,12 @@
+using System.Net;
 using System.Text;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Messaging;
 using Bft.Protocol.Model;
 using Microsoft.Extensions.Logging.Abstractions;
+using MQTTnet.Packets;
+using MQTTnet.Protocol;
 
 namespace Bft.Gateway.Tests;
 
@@ -49,7 +52,7 @@ public sealed class StateTopicTests(GatewayCluster cluster)
         {
             Clients = ["gw", "other"],
             Groups = [],
-            Topics = ["gateway/gw: {publish: [gw, other], read: [gw, other], retainBytes: 1MB}"],
+            Topics = ["gateway/gw: {publish: [gw, other], read: [gw, other], retainBytes: 1MB}", "gateway/*: {publish: [other], read: [other]}"],
         });
         await using LocalGateway gateway = new(witnesses, "gw", options => options);
         await gateway.StartAsync();
@@ -74,10 +77,11 @@ public sealed class StateTopicTests(GatewayCluster cluster)
         Assert.Equal(large, await reader.ReadTextAsync());
         TopicPolicy policy = gateway.Client.Cluster.PolicyFor(state)!;
         Assert.Equal([gateway.Client.Identity], policy.Readers.Union(policy.Publishers));
+        Assert.Null(gateway.Client.Cluster.PolicyFor(new Topic("gateway/former")));
     }
 
     [Fact]
-    public async Task An_encrypted_message_is_saved_as_it_was_signed()
+    public async Task An_encrypted_message_is_saved_as_it_was_signed_and_outlasts_a_host_without_its_key()
     {
         await using LocalGateway gateway = await cluster.StartAsync();
         await KeepAsync(gateway, "door");
@@ -96,13 +100,55 @@ public sealed class StateTopicTests(GatewayCluster cluster)
             Assert.Equal("top secret", await reader.ReadTextAsync());
         }
 
-        await gateway.RestartAsync();
+        await gateway.StopAsync();
+        await using (LocalGateway keyless = gateway.Twin(isStandby: false))
+        {
+            await keyless.StartAsync();
+            using RawMqtt waiting = await keyless.ConnectAsync("door", isDurable: true), early = await keyless.ConnectAsync("early");
+            await early.SubscribeAsync("#");
+            await Task.WhenAll(waiting.PingAsync(), early.PingAsync(), keyless.LogsAsync("lacks the key"));
+        }
+
+        await gateway.StartAsync();
 
         string saved = string.Concat((await gateway.SavedAsync()).Restore().Values.Select(Encoding.UTF8.GetString));
         Assert.DoesNotContain(Convert.ToBase64String("top secre"u8), saved, StringComparison.Ordinal);
         using RawMqtt door = await gateway.ConnectAsync("door", isDurable: true), late = await gateway.ConnectAsync("late");
         await late.SubscribeAsync("#");
         Assert.Equal(("top secret", "top secret"), (await door.ReadTextAsync(), await late.ReadTextAsync()));
+    }
+
+    [Fact]
+    public async Task The_state_of_another_key_is_not_taken_for_none()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        await gateway.PublishAsOtherAsync(TestMessages.Of(StateReader.Subject, "a record"));
+
+        FormatException refusal = await Assert.ThrowsAsync<FormatException>(
+            () => new StateReader(gateway.Client, new Topic(gateway.Name)).LoadAsync(Task.CompletedTask, CancellationToken.None));
+
+        Assert.Contains("Another key", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Each_retained_message_that_is_acknowledged_is_kept_and_the_others_are_refused()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Limits = new() { RetainedBytes = 5000 } });
+        using RawMqtt client = await gateway.ConnectAsync("client");
+        await client.SendAsync(Enumerable.Range(0, 30).Select(i => gateway.Packet($"{i}", "value", isRetained: true)));
+        int acknowledged = 0;
+        for (int i = 0; i < 30; i++)
+        {
+            acknowledged += (await client.ReadAsync<MqttPubAckPacket>()).ReasonCode == MqttPubAckReasonCode.Success ? 1 : 0;
+        }
+
+        await client.SubscribeAsync($"{gateway.Name}/+");
+        await client.TakeAsync(acknowledged);
+
+        Assert.Equal(MqttPubAckReasonCode.QuotaExceeded, await client.PublishAsync(gateway.Packet("new/a", "value", isRetained: true)));
+        Assert.Equal(HttpStatusCode.TooManyRequests, await gateway.PostAsync($"/topics/{gateway.Name}?subject=new/a&retain", "value"));
+        using RawMqtt other = await gateway.ConnectAsync("other");
+        Assert.Equal(MqttPubAckReasonCode.Success, await other.PublishAsync(gateway.Packet("0", "later", isRetained: true)));
     }
 
     [Theory]

@@ -30,7 +30,7 @@ internal sealed class StateReader(BftClient client, Topic topic)
     public IAsyncEnumerable<TopicEvent> ReadAsync(Cursor start, Cursor? end, CancellationToken cancellationToken) => client.FollowAsync(
         topic, new() { StartAt = start, Until = end, KnownEnd = end, QueueBytesMax = 4 << 20, RequireQuorum = true }, cancellationToken);
 
-    /// <summary>A cluster.yaml may let other keys publish here, and they must not set the state.</summary>
+    /// <summary>Another key's records must not set the state.</summary>
     public List<StateRecord> RecordsOf(DeliveredBatch batch) => !client.IsOwn(batch.Header.Publisher) ? [] :
     [
         .. Enumerable.Range(0, batch.Count).Select(index => batch[index].Message).Where(message => message.Subject == Subject)
@@ -38,7 +38,7 @@ internal sealed class StateReader(BftClient client, Topic topic)
     ];
 
     /// <summary>Returns the state. It reads most of that at once, and the rest when the older runs can add nothing more.</summary>
-    /// <exception cref="FormatException">The state is deleted or lost.</exception>
+    /// <exception cref="FormatException">The state is deleted, lost or another key's.</exception>
     public async Task<StateHistory> LoadAsync(Task olderRunsOver, CancellationToken cancellationToken)
     {
         Reading reading = await ReadBackAsync(cancellationToken);
@@ -47,6 +47,11 @@ internal sealed class StateReader(BftClient client, Topic topic)
         if (!await TryReadOnAsync(reading, end, cancellationToken) || !reading.IsUsable)
         {
             reading = await ReadBackAsync(cancellationToken);
+        }
+
+        if (reading is { HasForeign: true, History.Writer: null })
+        {
+            throw new FormatException("Another key has written it, so start the gateway with that key.");
         }
 
         return reading.IsUsable ? reading.History : throw new FormatException("Its last snapshot is deleted or lost.");
@@ -92,6 +97,7 @@ internal sealed class StateReader(BftClient client, Topic topic)
                 if (next.Batch is { } foreign && !client.IsOwn(foreign.Header.Publisher))
                 {
                     unfinished.Remove(foreign.Header.Id);
+                    reading.HasForeign |= foreign.Count > 0 && foreign[0].Message.Subject == Subject;
                 }
                 else if (next.Batch is { } batch)
                 {
@@ -115,6 +121,9 @@ internal sealed class StateReader(BftClient client, Topic topic)
         public StateHistory History { get; } = new();
 
         public bool HasGap { get; set; }
+
+        /// <summary>Whether there are records of another key, which cluster.yaml may have listed under this name.</summary>
+        public bool HasForeign { get; set; }
 
         public bool IsUsable => History.IsComplete || (History.Writer is null && !HasGap);
     }

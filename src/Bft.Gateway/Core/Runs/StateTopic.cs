@@ -155,6 +155,7 @@ internal sealed class StateTopic : IAsyncDisposable
     /// <inheritdoc cref="Unusable(FormatException)"/>
     public static GatewayException Unusable(Topic topic, FormatException cause) => new(
         $"the gateway cannot use its state in the topic '{topic}'. {cause.Message} To start without it, "
+        + "and give up its sessions and all queued messages, "
         + $"run `bft topic purge {topic}`, or give the gateway a key with another name.",
         cause);
 

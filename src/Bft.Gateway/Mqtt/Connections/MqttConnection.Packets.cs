@@ -259,6 +259,11 @@ internal sealed partial class MqttConnection
             return new(ack, null);
         }
 
+        if (publish.Retain && !_hub.Writer.MayRetain(publication))
+        {
+            throw new MqttRefusal(Reason.QuotaExceeded, RetainedStore.NoRoom);
+        }
+
         Task prepared = Prepare(publication);
         prepared = arrival.Wills.IsCompleted ? prepared : Task.WhenAll(prepared, arrival.Wills);
         if (arrival.Mark is not { } mark)

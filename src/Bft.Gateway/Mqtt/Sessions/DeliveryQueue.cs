@@ -73,6 +73,9 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     /// <summary>A retained message is the newest of its name, so it must not overtake older ones in a backlog.</summary>
     private bool IsRetainedDue => _retained?.Count > 0 && _retained.GetAt(0).Value.IsDue;
 
+    /// <summary>A saved message that this host cannot decrypt keeps its place for a host that can.</summary>
+    private bool IsHeldUp => HasReturned && _returned!.Peek().Entry is { IsUndecryptable: true, IsPurged: false };
+
     private IEnumerable<Outgoing> Held => _waiting.Concat(_returned?.UnorderedItems.Select(item => item.Element) ?? []);
 
     private StateStore State => router.Hub.State;
@@ -220,7 +223,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     {
         Refill();
         Outgoing? next = null;
-        while (_returned?.TryDequeue(out next, out _) == true || _waiting.TryDequeue(out next))
+        while (!IsHeldUp && (_returned?.TryDequeue(out next, out _) == true || _waiting.TryDequeue(out next)))
         {
             _bytes -= next!.Entry.Bytes;
             if (IsKept(next))

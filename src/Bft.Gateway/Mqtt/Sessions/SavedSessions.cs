@@ -62,7 +62,7 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
         {
             Message message = new(saved.Payload) { Subject = saved.Subject, ContentType = saved.ContentType, Headers = saved.Headers };
             PublicKey publisher = new(Convert.FromHexString(saved.Publisher));
-            Entry entry = Entry.Restore(new Topic(saved.Topic), publisher, message, _hub.Names, _hub.Bus);
+            Entry entry = _hub.RestoreEntry(new Topic(saved.Topic), publisher, message);
             entry.Counter = saved.Counter;
             messages[entry.SavedAs = _hub.RestoreNumber(key)] = (key, entry);
         });
