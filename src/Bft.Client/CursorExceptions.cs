@@ -28,6 +28,13 @@ public sealed class CursorGapException : SubscriptionException
 
     private static string Describe(Topic topic, string? cursorName, SlotsSkipped gap)
     {
+        if (gap.IsWithheld)
+        {
+            return $"Topic '{topic}': batch {gap.First} of stream {gap.Stream} has dead letters of a topic that this identity may not "
+                + "read, so reading has stopped before them. Get that right, or pass over such letters for good with --allow-gaps "
+                + "(AllowGaps in C#).";
+        }
+
         string loss = $"Topic '{topic}': {(gap.IsLost ? "a restore from backups has lost" : "retention has deleted")} "
             + $"the unread batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream}";
         return cursorName is null

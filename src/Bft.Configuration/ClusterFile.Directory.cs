@@ -240,8 +240,10 @@ public sealed partial class ClusterFile
 #if PLANTED
             isBuiltIn &= !Planted.Is("unread-mail-ages-out");
 #endif
+
+            // A client that is blocked, or whose record does not count, may come back for its mail.
             return isBuiltIn && Topic.WhyIllegal(reader) is null
-                && (TopicConsumers.IsGroup(reader) ? EntryFor(new Topic(reader), out _) is not null : ClientWithName(reader) is not null)
+                && (!TopicConsumers.IsGroup(reader) || EntryFor(new Topic(reader), out _) is not null)
                     ? [reader]
                     : [];
         }

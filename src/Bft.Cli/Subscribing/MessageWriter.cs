@@ -205,6 +205,10 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
                 fields.WriteString(skipped.IsOfOrder ? "order" : "stream", skipped.Stream.ToString());
                 fields.WriteNumber("first", skipped.First.Value);
                 fields.WriteNumber("floor", skipped.Floor.Value);
+                if (skipped.IsWithheld)
+                {
+                    fields.WriteBoolean("withheld", true);
+                }
             });
         }
     }

@@ -60,7 +60,7 @@ public sealed class TopicExport(BftClient client)
             && start is { From: StartFrom.Earliest, StartAt: null, StartAtPosition: null, Tail: null, Since: null, Until: null, CursorName: null };
         Host host = new(this, name, output, cancellationToken);
         ExportRun run = new(host, new ExportWriter(output, _client.Cluster.Committee.Cluster, name), name);
-        SubscriptionOptions options = start with { UntilEnd = start.Until is null, OnSkipped = OnSkipped + start.OnSkipped };
+        SubscriptionOptions options = start with { UntilEnd = start.Until is null, OnSkipped = (gap => OnSkipped(name, gap)) + start.OnSkipped };
         if (await run.RunAsync(options, withHeads).ConfigureAwait(false) is { } heads)
         {
             CompleteAsOf = DateTimeOffset.FromUnixTimeMilliseconds(heads.Heads.Min(one => one.Head.TimeMs));
@@ -71,7 +71,17 @@ public sealed class TopicExport(BftClient client)
         }
     }
 
-    private void OnSkipped(SlotsSkipped gap) => Interlocked.Add(ref _skipped, (long)(gap.Floor.Value - gap.First.Value));
+    /// <summary>M3: an export would show withheld batches as deleted, so it fails. The exception ends the subscription.</summary>
+    private void OnSkipped(Topic topic, SlotsSkipped gap)
+    {
+        if (gap.IsWithheld)
+        {
+            throw new SubscriptionRefusedException(
+                topic, "it has dead letters of a topic that this identity may not read. Export it with one that may read all those topics.");
+        }
+
+        Interlocked.Add(ref _skipped, (long)(gap.Floor.Value - gap.First.Value));
+    }
 
     private sealed class Host(TopicExport export, Topic topic, Stream output, CancellationToken cancellationToken) : IExportHost
     {

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Bft.Client;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
+using Bft.Storage;
 
 namespace Bft.Messaging;
 
@@ -36,8 +37,28 @@ internal sealed class MailReports : IAsyncDisposable
         _running = Task.Run(RunAsync);
     }
 
-    /// <summary>A reader that leaves mail out has not handled all that its cursor has passed.</summary>
-    public static bool AreDue(ReadOptions options) => options is { Subjects: null, From: StartFrom.Earliest, Tail: null, Since: null };
+    /// <summary>Tells whether a reader has handled all that its cursor has passed. One with subjects or a late start has not.</summary>
+    /// <remarks>A later run may have other options, so an empty folder marks a cursor that began late.</remarks>
+    public static bool AreDue(MessageBus bus, Subscription mailbox, ReadOptions options)
+    {
+        if (options.Subjects is not null)
+        {
+            return false;
+        }
+
+        bool beginsLate = options is not { From: StartFrom.Earliest, Tail: null, Since: null };
+        string mark = bus.FolderFor("began-late", mailbox.Topic, options.CursorName!);
+        if (mailbox.IsNewCursor && beginsLate)
+        {
+            _ = FileDisk.At(mark);
+        }
+        else if (mailbox.IsNewCursor && Directory.Exists(mark))
+        {
+            Directory.Delete(mark);
+        }
+
+        return !beginsLate && !Directory.Exists(mark);
+    }
 
     public void OnCommitted(CommitPoint point) =>
         _needed.AddOrUpdate(point.Stream, point.Position.Next, (_, known) => known > point.Position.Next ? known : point.Position.Next);

@@ -39,8 +39,9 @@ internal static class TopicReader
         string? owner = bus.Client.Cluster.NameOf(bus.Client.Identity);
         bool readsMail = isWanted is null && options.CursorName is not null && topic.Name == $"inbox/{owner}";
 #pragma warning disable CA2007 // It may be null, and nothing that follows its end needs the caller's context.
-        await using MailReports? reports =
-            readsMail && MailReports.AreDue(options) ? new MailReports(bus, owner!, reader.Subscription.Start) : null;
+        await using MailReports? reports = readsMail && MailReports.AreDue(bus, reader.Subscription, options)
+            ? new MailReports(bus, owner!, reader.Subscription.Start)
+            : null;
 #pragma warning restore CA2007
         IAsyncEnumerable<Delivery> deliveries = readsMail && !options.IncludeUndecryptable
             ? UndecryptableMail.HoldBackAsync(bus, reader.Subscription, options, () => room.CurrentCount < options.MaxAckPending, cancellationToken)

@@ -44,7 +44,13 @@ internal sealed class DeadLetterWriter(MessageBus bus, ConsumeOptions options, S
 
     private Task PublishAsync(Topic topic, Letter letter, CancellationToken cancellationToken)
     {
-        DeadLetters.ThrowIfExposed(bus.Client.Cluster, letter.Job.Topic, topic);
+        // M3: a job that is a dead letter itself holds the content of further topics.
+        IEnumerable<LetterSource> earlier = LetterSources.AppliesTo(letter.Job.Topic) ? LetterSources.Of(letter.Job.Content) : [];
+        foreach (Topic source in earlier.Select(job => job.Topic).Prepend(letter.Job.Topic))
+        {
+            DeadLetters.ThrowIfExposed(bus.Client.Cluster, source, topic);
+        }
+
         Message message = DeadLetters.Of(letter.Job, letter.Deliveries, letter.Reason, options.Group, bus.Client.Cluster.Limits);
         return LocalDisk.RetryAsync(bus, topic, () => bus.Publishers.SendAsync(topic, message, cancellationToken), cancellationToken);
     }

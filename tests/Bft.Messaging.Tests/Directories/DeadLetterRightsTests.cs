@@ -37,6 +37,36 @@ public sealed class DeadLetterRightsTests : DirectoryTest
     }
 
     [Fact]
+    public async Task M3_a_cursor_and_an_export_stop_at_a_withheld_letter()
+    {
+        MessageBus ann = Start("ann"), ben = Start("ben");
+        ReadOptions saved = new() { UntilEnd = true, CursorName = "audit" };
+        await FailAsync(ann, Payroll, "salary");
+        await FailAsync(ann, Jobs, "open");
+
+        CursorGapException stop = await Assert.ThrowsAsync<CursorGapException>(() => AckAllAsync(ben.ReadAsync(Letters, saved)));
+        await Assert.ThrowsAsync<SubscriptionRefusedException>(() => new TopicExport(ben.Client).WriteAsync(Letters, Stream.Null, null, Limit));
+        await SetReadersAsync("ann", "ben");
+
+        Assert.True(stop.Gap.IsWithheld);
+        Assert.Equal(["ann@acme: salary", "ann@acme: open"], await AckAllAsync(ben.ReadAsync(Letters, saved)));
+    }
+
+    [Fact]
+    public async Task A_worker_on_dead_letters_copies_no_private_job_to_an_unguarded_topic()
+    {
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic("acme/open/failed", ["ann"], ["ann", "ben"])));
+        MessageBus ann = Start("ann");
+        await FailAsync(ann, Payroll, "salary");
+        ConsumeOptions options = new() { DeadLetterTopic = "acme/open/failed" };
+
+        PolicyException refused = await Assert.ThrowsAsync<PolicyException>(
+            () => ann.ConsumeAsync(Letters, (job, _) => job.TermAsync("again"), options, Limit));
+
+        Assert.Contains(Payroll, refused.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task M3_the_letters_of_a_removed_topic_do_not_open_to_the_wider_entry()
     {
         MessageBus ann = Start("ann"), ben = Start("ben");

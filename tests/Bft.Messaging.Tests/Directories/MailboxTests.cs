@@ -36,6 +36,34 @@ public sealed class MailboxTests : DirectoryTest
     }
 
     [Fact]
+    public async Task M1_a_cursor_that_began_late_never_reports_the_mail_before_its_start()
+    {
+        MessageBus ben = Start("ben");
+        await Start("ann").SendAsync("ben", Text("early"), null, Limit);
+        await ben.Client.Directory.RefreshAsync(Limit);
+        await UntilAsync(async () => await UnreadAsync() == 1);
+
+        Assert.Empty(await AckAllAsync(ben.ReadInboxAsync(ToEnd with { Tail = 0 })));
+        Assert.Empty(await AckAllAsync(ben.ReadInboxAsync(ToEnd)));
+
+        Assert.Equal(1, await UnreadAsync());
+
+        async Task<long> UnreadAsync() => (await ben.Client.GetHoldsAsync(new Topic(Inbox), Limit))[0].Messages;
+    }
+
+    [Fact]
+    public async Task M1_a_mailbox_with_an_entry_of_its_own_is_kept_while_its_client_is_unknown()
+    {
+        Topic inbox = new("inbox/away@acme");
+
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(inbox.Name, ["*"], []) { RetainAge = TimeSpan.FromDays(1) }));
+
+        MessageBus ann = Start("ann");
+        await ann.Client.Directory.RefreshAsync(Limit);
+        Assert.Equal(["away@acme"], ann.Client.Cluster.PolicyFor(inbox)!.UntilDone);
+    }
+
+    [Fact]
     [Trait("Category", "CI")]
     public async Task M2_an_organisation_that_has_filled_its_part_is_refused_until_the_mail_is_read()
     {

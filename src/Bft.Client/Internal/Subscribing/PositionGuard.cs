@@ -40,6 +40,15 @@ internal sealed class PositionGuard(Topic topic, SubscriptionOptions options, Cu
         }
     }
 
+    /// <summary>M3: the batches still exist, so a cursor never records them as an accepted gap.</summary>
+    public void OnWithheld(SlotsSkipped gap)
+    {
+        if (IsOn && (cursor is not null || !IsAccepted(gap, restores: 0)))
+        {
+            Stop ??= new CursorGapException(topic, options.CursorName, gap);
+        }
+    }
+
     /// <summary>R10: the witnesses lack batches that the reader has passed, in streams that can grow into those slots.</summary>
     public void OnAhead(IReadOnlyList<Slot> batches)
     {

@@ -120,4 +120,19 @@ internal sealed partial class ReceiverDriver
         Slot[] slots = [.. wanted];
         return new StartFrame(_topic, slots.Length > 0 ? StartPosition.Cursor : StartPosition.Earliest, slots, WithBodies: true) { Subjects = Filter };
     }
+
+    /// <summary>R12, M3: a saved position does not pass withheld dead letters, because its reader may get the right later.</summary>
+    private bool IsStoppedAt(VerifiedBatch batch)
+    {
+        if (batch.IsWithheld && _guard.Stop is null)
+        {
+            _guard.OnWithheld(new SlotsSkipped(batch.Reference.Stream, batch.Sequence, batch.Sequence.Following) { IsWithheld = true });
+            if (_guard.Stop is { } stop)
+            {
+                _outputs.Stopped(stop);
+            }
+        }
+
+        return _guard.Stop is not null;
+    }
 }

@@ -523,7 +523,7 @@ internal sealed partial class ReceiverDriver
         foreach (ReceivedBatch delivery in _effects.Deliveries)
         {
             _turn.OnDelivered();
-            if (_search is not null || _guard.Stop is not null)
+            if (_search is not null || IsStoppedAt(delivery.Batch))
             {
                 Discard(delivery.Batch);
                 continue;

@@ -213,7 +213,7 @@ internal sealed class SubscriberLoop : IReceiverOutputs, IDeliverySource
 
         if (covered.Batch is { IsWithheld: true, Reference: var withheld })
         {
-            // M3: it is no loss, so it does not stop a cursor.
+            // M3: the driver has stopped before it, unless this reader may pass gaps.
             Driver.OnTaken(ReceiverDriver.CostOf(covered.Batch));
             ((IReceiverOutputs)this).Notify(
                 new SlotsSkipped(withheld.Stream, withheld.Sequence, withheld.Sequence.Following) { IsWithheld = true });
