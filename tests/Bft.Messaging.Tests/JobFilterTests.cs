@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Bft.Client;
+using Bft.Protocol.Bodies;
 
 namespace Bft.Messaging.Tests;
 
@@ -26,6 +27,22 @@ public sealed class JobFilterTests : GroupTest
 
         Assert.Equal(["a", "a", "b", "no id", "no id"], done.Order(StringComparer.Ordinal));
         Assert.Equal(again.MessagePosition, Assert.Single(notices, notice => notice.Kind == BusNoticeKind.Duplicate).Position);
+    }
+
+    [Fact]
+    public async Task A_job_with_another_subject_or_key_is_no_duplicate()
+    {
+        foreach (Message job in (Message[])[Text("a"), Text("a") with { Subject = "other" }, Text("a") with { Key = "k"u8.ToArray() }])
+        {
+            await Carol.PublishAsync("jobs", job, new SendOptions { MsgId = "row-1" }, Limit);
+        }
+
+        ConcurrentQueue<string> done = [];
+        await StoredAsync("jobs", 3);
+
+        await DrainAsync(Cluster.CreateBus("bob"), job => done.Enqueue(job.GetText()));
+
+        Assert.Equal(3, done.Count);
     }
 
     [Theory]

@@ -179,7 +179,12 @@ internal sealed class DuplicateJobs(MessageBus bus, TopicStreams streams, int wi
             return null;
         }
 
-        byte[] digest = SHA256.HashData([.. SHA256.HashData(message.Payload.Span), .. Encoding.UTF8.GetBytes($"{message.Sender}{id}")]);
+        // A gateway's users share one sender, and may choose one id for different jobs.
+        byte[] digest = SHA256.HashData(
+        [
+            .. SHA256.HashData(message.Payload.Span), .. SHA256.HashData(message.Key.Span),
+            .. SHA256.HashData(Encoding.UTF8.GetBytes(message.Subject)), .. Encoding.UTF8.GetBytes($"{message.Sender}{id}"),
+        ]);
         JobId job = JobId.Of(delivery.MessagePosition);
         Place place = new(message.Counter, job, message.Envelope.Due?.ToUnixTimeMilliseconds() ?? 0);
         return new Copy(BinaryPrimitives.ReadUInt128LittleEndian(digest), place, streams.SenderOf(job.Stream));
