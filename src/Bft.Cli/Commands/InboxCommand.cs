@@ -48,6 +48,7 @@ internal static class InboxCommand
         };
         await MessageLoop.RunAsync(session, connection, onlyPrints: true, token => bus.ReadInboxAsync(options, token), message =>
         {
+            LargeOutput.RequireParts(session, message);
             printer.Print("message", message);
 
             // Only a confirmation can take long. Any other message that was printed must not come again after a signal.

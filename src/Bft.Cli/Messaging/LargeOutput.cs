@@ -19,6 +19,18 @@ internal static class LargeOutput
         + "It stays unread. Write it to a file or a pipe with --raw or --json.",
         ExitCode.Invalid);
 
+    /// <exception cref="CommandException">The message lacks parts, and the user has not given it up.</exception>
+    public static void RequireParts(Session session, ReceivedMessage message)
+    {
+        if (message.Error is { Kind: MessageErrorKind.IncompleteParts } error && !session.Get(SubscribeOptions.AllowGaps))
+        {
+            throw new CommandException(
+                ExitCode.Invalid,
+                $"the next message, from {MessagePrinter.SenderOf(message)}, stays unread. {error.Description} "
+                + "To go on without it, pass --allow-gaps.");
+        }
+    }
+
     /// <summary>Writes a message's line of JSON, with the content as its last field.</summary>
     public static void WriteJson(IRecordOutput output, ReadOnlySpan<byte> line, ReceivedMessage message)
     {

@@ -1,4 +1,5 @@
 using Bft.Cli.Clusters;
+using Bft.Cli.Messaging;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Messaging;
@@ -42,6 +43,12 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
                 Delivery delivery = deliveries.Current;
                 if (reader.TryDecode(delivery, out ReceivedMessage? decoded))
                 {
+                    if (decoded is { Error: not null } && (session.Has(SubscribeOptions.Cursor) || session.Get(SubscribeOptions.Raw)))
+                    {
+                        writer.Flush();
+                        LargeOutput.RequireParts(session, decoded);
+                    }
+
                     writer.Write(ShownMessage.Of(delivery), decoded);
                     receipts?.Add(delivery);
                 }

@@ -22,6 +22,21 @@ public sealed class UnfinishedWorkTests(RunningCluster running)
         Assert.Contains("1 job failed.", failed.Error, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_large_message_that_lacks_parts_stops_a_cursor_until_it_is_given_up()
+    {
+        await _cluster.RunAsync(RandomNumberGenerator.GetBytes(2_500_000), "publish", "partial", "--chunked");
+        await _cluster.OkAsync("publish", "partial", "next");
+        string[] read = ["subscribe", "partial", "--cursor", "c", "--tail", "2", "--raw", "--count", "2", "--timeout", "60"];
+
+        BftResult stopped = await _cluster.RunAsync(read);
+        BftResult again = await _cluster.RunAsync(read);
+        BftResult accepted = await _cluster.OkAsync([.. read, "--allow-gaps"]);
+
+        Assert.Equal((10, 10, "next"), (stopped.ExitCode, again.ExitCode, accepted.Output));
+        Assert.Contains("--allow-gaps", stopped.Error, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("whole-job", "consume whole-job --max-deliver 1")]
     [InlineData("whole-message", "subscribe whole-message --cursor c")]
