@@ -92,9 +92,9 @@ internal static class DirectoryRun
             }
         };
 
-    public static Connection Open(Session session) => Connection.Open(
+    public static Connection Open(Session session, bool prefersAdmin = true) => Connection.Open(
         session, TimeSpan.FromSeconds(Math.Clamp(session.Get(Timeout)?.TotalSeconds ?? 0, 10, 60)),
-        reloads: false, prefersAdmin: true);
+        reloads: false, prefersAdmin: prefersAdmin);
 
     public static Task<T> ReadAsync<T>(Session session, Connection connection, Func<CancellationToken, Task<T>> call) =>
         CallAsync(session, connection, call, outcome: null);

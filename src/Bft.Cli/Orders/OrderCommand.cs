@@ -71,7 +71,7 @@ internal static class OrderCommand
 
     public static string NamesOf(ClusterFile cluster, IEnumerable<PublicKey> keys) => string.Join(", ", keys.Select(cluster.LabelOf));
 
-    private static Connection Open(Session session) => Connection.Open(session, reloads: false);
+    private static Connection Open(Session session) => DirectoryRun.Open(session, prefersAdmin: false);
 
     private static Task<OrderStatus> StatusOfAsync(Session session, Connection connection, string topic)
     {
