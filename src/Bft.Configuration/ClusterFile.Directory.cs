@@ -124,8 +124,9 @@ public sealed partial class ClusterFile
     /// <summary>Returns sentences with the command that helps, if retention can delete what a consumer needs.</summary>
     internal string? WhyAtRisk(Topic topic, string consumer, IReadOnlyList<string>? subjects = null)
     {
-        if (PolicyFor(topic) is not ({ RetainBytes: not null } or { RetainAge: not null }) || BuiltInTopics.Includes(topic.Name)
-            || PolicyFor(topic)!.UntilDone.Contains(consumer, StringComparer.Ordinal))
+        // A topic with named consumers deletes what those have finished, even without a limit.
+        if (PolicyFor(topic) is not ({ RetainBytes: not null } or { RetainAge: not null } or { UntilDone: [_, ..] })
+            || BuiltInTopics.Includes(topic.Name) || PolicyFor(topic)!.UntilDone.Contains(consumer, StringComparer.Ordinal))
         {
             return null;
         }

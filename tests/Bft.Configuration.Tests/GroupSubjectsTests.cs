@@ -82,6 +82,19 @@ public sealed class GroupSubjectsTests
             StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void A_topic_that_deletes_what_its_consumers_have_finished_is_a_risk_for_any_other()
+    {
+        Change(edit =>
+        {
+            edit.SetTopic(new DirectoryTopic(Jobs.Name, ["*"], ["*"]));
+            edit.KeepUntilDone("jobs", ["mill"]);
+        });
+
+        Assert.Null(Cluster.WhyAtRisk(Jobs, "group/mill"));
+        Assert.Contains("--until-done group/mill,group/audit", Cluster.WhyAtRisk(Jobs, "group/audit"), StringComparison.Ordinal);
+    }
+
     private DirectoryEdit Change(Action<DirectoryEdit> change)
     {
         DirectoryEdit edit = new(Cluster, Admin, Ed25519.Instance);
