@@ -160,7 +160,7 @@ internal static class TopicCommand
         CommandException.ThrowIf(
             others.Length > 0,
             $"'{session.Get(Name)}' would be readable by {EntryFields.List(others)}, as under the entry '{wider.Name}'. Name its "
-            + $"readers with --read. To keep those, pass --read {RightAdvice.ShellWord(string.Join(',', wider.Readers))}.");
+            + $"readers with --read. To keep those, pass --read {ShellWord.Of(string.Join(',', wider.Readers))}.");
     }
 
     private static void Edit(Session session, DirectoryEdit edit) => Set(session, edit, edit.FindTopic(session.Get(Name))

@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Spectre.Console;
 
 namespace Bft.Cli.Output;
@@ -14,8 +15,7 @@ internal static class Screen
     public static IAnsiConsole Out { get; } = Create();
 
     /// <summary>A path in a command that is to be copied, with quotes where a shell needs them.</summary>
-    public static string Quoted(string path) =>
-        path.All(letter => char.IsLetterOrDigit(letter) || "/._-+:=,@%".Contains(letter, StringComparison.Ordinal)) ? path : $"'{path.Replace("'", @"'\''", StringComparison.Ordinal)}'";
+    public static string Quoted(string path) => ShellWord.Of(path);
 
     private static IAnsiConsole Create()
     {

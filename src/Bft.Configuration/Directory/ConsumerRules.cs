@@ -32,22 +32,17 @@ internal static class ConsumerRules
             .. patterns.Select(pattern => new GroupSubject(consumer, pattern)),
         ];
         string verb = source == PolicySource.Directory && entry == topic.Name ? "edit" : "add";
-        string words = ShellWord(string.Join(',', TopicSubjects.WordsOf(consumers, subjects)));
-        string commands = $"`bft topic {verb} {ShellWord(topic.Name)} --until-done {words}`";
+        string words = ShellWord.Of(string.Join(',', TopicSubjects.WordsOf(consumers, subjects)));
+        string commands = $"`bft topic {verb} {ShellWord.Of(topic.Name)} --until-done {words}`";
         if (cluster.Directory.IsUsed && TopicConsumers.IsGroup(consumer) && !cluster.HasConsumer(consumer))
         {
             // A group that nobody has added has its members from the entry "*", and they must stay members.
-            string members = ShellWord(string.Join(',', cluster.EntryFor(new Topic(consumer), out _)?.Publishers ?? []));
-            commands = $"`bft group add {ShellWord(consumer[BuiltInTopics.Progress.Length..])} --members {members}` and then {commands}";
+            string members = ShellWord.Of(string.Join(',', cluster.EntryFor(new Topic(consumer), out _)?.Publishers ?? []));
+            commands = $"`bft group add {ShellWord.Of(consumer[BuiltInTopics.Progress.Length..])} --members {members}` and then {commands}";
         }
 
         return !cluster.Directory.IsUsed || (source == PolicySource.File && entry != "*")
             ? $"Take the retention out of the entry '{entry}' in every cluster.yaml, or move the topic to the directory and run {commands}."
             : $"An admin mends that with {commands}.";
     }
-
-    private static string ShellWord(string text) =>
-        text.All(one => char.IsAsciiLetterOrDigit(one) || one is '/' or '@' or ',' or '.' or '-' or '_' or '=')
-            ? text
-            : $"'{text.Replace("'", "'\\''", StringComparison.Ordinal)}'";
 }

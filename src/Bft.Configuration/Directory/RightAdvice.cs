@@ -62,19 +62,14 @@ internal static class RightAdvice
         if (source == PolicySource.BuiltIn && BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Progress, var group)
             && cluster.Directory.GroupOf(group) is not null)
         {
-            return $"An admin allows that with `bft group edit {group} --add-{(toRead ? "read" : "members")} {ShellWord(client.Name)}`.";
+            return $"An admin allows that with `bft group edit {group} --add-{(toRead ? "read" : "members")} {ShellWord.Of(client.Name)}`.";
         }
 
         // A new entry copies the wider one. Editing that one would grant the right in all its topics.
         string verb = source == PolicySource.Directory && entry?.Name == topic.Name ? "edit" : "add";
         string closed = source == PolicySource.Closed ? "Its entry is closed, because its last change no longer counts. " : "";
-        return $"{closed}An admin allows that with `bft topic {verb} {ShellWord(topic.Name)} --add-{list} {ShellWord(client.Name)}`.";
+        return $"{closed}An admin allows that with `bft topic {verb} {ShellWord.Of(topic.Name)} --add-{list} {ShellWord.Of(client.Name)}`.";
     }
-
-    public static string ShellWord(string text) =>
-        text.All(one => char.IsAsciiLetterOrDigit(one) || one is '/' or '@' or ',' or '.' or '-' or '_')
-            ? text
-            : $"'{text.Replace("'", "'\\''", StringComparison.Ordinal)}'";
 
     private static bool IsPrivate(string topic) =>
         BuiltInTopics.Split(topic) is (BuiltInTopics.Inbox or BuiltInTopics.Reply or BuiltInTopics.Gateway or BuiltInTopics.Parked, _);

@@ -1,4 +1,4 @@
-namespace Bft.Client;
+namespace Bft.Configuration;
 
 /// <summary>Quotes a name for a command that an error tells its reader to run.</summary>
 internal static class ShellWord
