@@ -377,7 +377,7 @@ public sealed class DirectoryTests : DirectoryCluster
         await OpenAsync("acme/*");
         await Task.WhenAll(Enumerable.Range(0, 5).Select(i => PublishAsync(Acme, $"acme/{i}", new string('x', 19_000 + i))));
 
-        await PublishAsync(Acme, "inbox/admin@acme", new string('x', 6000));
+        await PublishAsync(Acme, "reply/admin@acme", new string('x', 6000));
 
         await UntilAsync(async () => await ReadAsync(Acme, "acme/4") is []);
         Assert.All(await Task.WhenAll(Enumerable.Range(0, 4).Select(i => ReadAsync(Acme, $"acme/{i}"))), read => Assert.Single(read));
@@ -391,14 +391,14 @@ public sealed class DirectoryTests : DirectoryCluster
         await OpenAsync("acme/*");
         await PublishAsync(Acme, "acme/small", "kept");
         await PublishAsync(Acme, "acme/large", [.. Enumerable.Repeat(new string('x', 30_000), 10)]);
-        await PublishAsync(Acme, "inbox/admin@acme", "older mail");
-        await PublishAsync(Globex, "inbox/admin@acme", new string('x', 500_000));
+        await PublishAsync(Acme, "reply/admin@acme", "older mail");
+        await PublishAsync(Globex, "reply/admin@acme", new string('x', 500_000));
 
         await UntilAsync(async () => (await Acme.GetTopicsAsync(cancellationToken: Token)).Topics is { Count: 3 } all
             && all.Sum(one => one.Bytes) <= 100_000);
         Assert.Equal(["kept"], await ReadAsync(Acme, "acme/small"));
 
         // The listing follows most witnesses, and the reading may come from the one that deletes last.
-        await UntilAsync(async () => await ReadAsync(Acme, "inbox/admin@acme") is ["older mail"]);
+        await UntilAsync(async () => await ReadAsync(Acme, "reply/admin@acme") is ["older mail"]);
     }
 }
