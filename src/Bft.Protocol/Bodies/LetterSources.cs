@@ -24,24 +24,27 @@ public static class LetterSources
 
     /// <summary>Returns the letter's job, and if that is a dead letter too, its job, and so on.</summary>
     /// <remarks>A job's own headers follow those of its letter. They count only in a letter, or a sender could hide its job.</remarks>
-    public static IEnumerable<LetterSource> Of(Message letter)
+    public static IReadOnlyList<LetterSource> Of(Message letter)
     {
+        List<LetterSource> sources = [];
         string[] positions = [.. TextsOf(letter, PositionHeader)];
         foreach ((int index, string name) in TextsOf(letter, TopicHeader).Index())
         {
             if (Topic.WhyIllegal(name) is not null)
             {
-                yield break;
+                break;
             }
 
             Topic topic = new(name);
             string stream = positions.ElementAtOrDefault(index)?.Split(':', 2)[0] ?? "";
-            yield return new LetterSource(topic, Digest.TryParse(stream, out Digest id) ? new StreamId(id) : default);
+            sources.Add(new LetterSource(topic, Digest.TryParse(stream, out Digest id) ? new StreamId(id) : default));
             if (!AppliesTo(topic))
             {
-                yield break;
+                break;
             }
         }
+
+        return sources;
     }
 
     private static IEnumerable<string> TextsOf(Message letter, string name) => (letter.Headers ?? [])
