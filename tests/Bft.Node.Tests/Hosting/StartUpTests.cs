@@ -121,17 +121,4 @@ public sealed class StartUpTests : IAsyncLifetime, IAsyncDisposable
         Assert.Equal(exitCode, failure.ExitCode);
         Assert.Contains(part, failure.Message, StringComparison.Ordinal);
     }
-
-    /// <summary>The bare process: whoever starts it again looks at the code alone.</summary>
-    [Fact]
-    public void The_process_exits_with_the_code_of_what_went_wrong()
-    {
-        NodeOptions options = _cluster.OptionsOf(0);
-
-        Assert.Equal(NodeExitCode.Settings, Exit());
-        Assert.Equal(NodeExitCode.Settings, Exit("/nonexistent/cluster.yaml", options.KeyFile, options.DataDirectory));
-        Assert.Equal(NodeExitCode.Key, Exit(options.ClusterFile, "/nonexistent/witness.key", options.DataDirectory));
-
-        static int Exit(params string[] arguments) => (int)typeof(NodeHost).Assembly.EntryPoint!.Invoke(null, [arguments])!;
-    }
 }

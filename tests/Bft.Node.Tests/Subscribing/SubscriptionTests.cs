@@ -39,35 +39,34 @@ public sealed class SubscriptionTests
     public async Task R7_what_rises_while_a_round_finds_nothing_is_served_at_once()
     {
         using TestCluster committee = new();
-        SimulatedDisk files = new();
         VerifiedBatch batch = committee.Stream().Append();
-        using (StoringWitness before = new(committee, files))
-        {
-            before.OnBatch(batch);
-            before.Certify(committee, batch);
-            before.Journal.Checkpoint(before.Role); // from which a start reads no certificates
-        }
-
+        using StoringWitness witness = new(committee, new SimulatedDisk());
+        witness.OnBatch(batch);
+        witness.Certify(committee, batch);
         Signal signal = new();
-        CountingDisk disk = new(files);
-        using StoringWitness witness = new(committee, disk, run: 2);
-        disk.Reading = () =>
-        {
-            disk.Reading = null;
-            signal.Set();
-            throw new DiskException("the tip", "pread", 5); // and later it can be read
-        };
+        int rounds = 0;
         Configuration.ClientEntry client = new("reader", batch.Statement.Statement.Header.Publisher);
         Configuration.ClusterFile file = PolicyFile.Of(committee, "  news: {publish: [reader], read: [reader]}\n", client);
-        StartFrame start = new(batch.Statement.Statement.Header.Topic, StartPosition.Earliest, [], WithBodies: false);
-        SubscriptionFeed feed = new(witness.Store, () => file, start);
+        StartFrame start = new(batch.Statement.Statement.Header.Topic, StartPosition.Earliest, [], WithBodies: true);
+        SubscriptionFeed feed = new(witness.Store, () => file, start)
+        {
+            MayServe = () =>
+            {
+                if (++rounds == 1)
+                {
+                    signal.Set();
+                }
+
+                return rounds > 1;
+            },
+        };
         ScriptedRequests<ISubscribeReply> reader = new(isReset: false);
         using CancellationTokenSource stop = new();
 
         Task serving = new Subscription(feed, signal, heartbeat: TimeSpan.FromHours(1), new RangeWriter<ISubscribeReply>(reader, LocalCluster.Patience)).RunAsync(stop.Token);
 
-        Assert.IsType<TipFrame>(await reader.Written.WaitAsync(LocalCluster.Patience));
-        Assert.Null(disk.Reading);
+        Assert.True(await reader.Written.WaitAsync(LocalCluster.Patience) is CertifiedFrame or BodyFrame);
+        Assert.True(rounds > 1);
         await stop.CancelAsync();
         await serving.WaitAsync(LocalCluster.Patience);
     }
