@@ -1,5 +1,4 @@
 using System.CommandLine;
-using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;

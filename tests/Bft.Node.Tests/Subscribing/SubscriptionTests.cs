@@ -4,7 +4,6 @@ using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;
-using Bft.Storage;
 using Bft.Storage.Tests;
 using Bft.Wire.Frames;
 
