@@ -109,19 +109,19 @@ public sealed class AssemblyTests : IDisposable
     }
 
     [Theory]
-    [InlineData("news: {retainAge: 0d}", true, "means no limit")]
-    [InlineData("news.>: {}", false, "is not a wildcard")]
-    public async Task Check_prints_all_warnings_and_fails_only_for_patterns(string topic, bool isOk, string warning)
+    [InlineData("news: {retainAge: 0d}", 0, "means no limit")]
+    [InlineData("news.>: {}", 1, "is not a wildcard")]
+    public async Task Check_prints_a_warning_and_fails_for_a_pattern_that_can_hardly_be_meant(string topic, int exitCode, string text)
     {
         ClusterMaker.Assemble(new ClusterFolder(_directory["cluster.yaml"]), "test", _witnesses, [], []);
         await File.AppendAllTextAsync(_directory["cluster.yaml"], $"  {topic}\n");
 
         BftResult result = await RunAsync("$BFT check --json --quiet");
 
-        Assert.Equal(isOk ? 0 : 1, result.ExitCode);
-        Assert.Equal(isOk, result.Events[0].GetProperty("ok").GetBoolean());
-        Assert.Contains(warning, result.Events[0].GetProperty("warnings")[0].GetString(), StringComparison.Ordinal);
-        Assert.Contains(warning, result.Error, StringComparison.Ordinal);
+        Assert.Equal(exitCode, result.ExitCode);
+        Assert.Equal(exitCode == 0 ? "check" : "error", result.Events[0].GetProperty("event").GetString());
+        Assert.Contains(text, result.Output, StringComparison.Ordinal);
+        Assert.Contains(text, result.Error, StringComparison.Ordinal);
     }
 
     [Fact]

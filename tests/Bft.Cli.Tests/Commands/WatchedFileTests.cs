@@ -33,6 +33,7 @@ public sealed class WatchedFileTests : IDisposable
     [Trait("Category", "CI")]
     public async Task The_gateway_notices_a_key_that_changes_during_its_start_and_users_in_a_swapped_working_directory()
     {
+        await _cluster.StartAsync(0, 1, 2);
         await ShellAsync("""
             mkdir now next; mkfifo now/target next/users.yaml; ln -s target now/users.yaml
             hash=$(echo secret | "$BFT" gateway password --iterations 10000)
