@@ -26,6 +26,8 @@ export interface Timestamp {
 
 /** Its messages may be only some of the batch's. */
 export interface Receipt extends Batch {
+  /** The other messages that it reveals, because they share a chunk with those that it is for. */
+  neighbours: Message[];
   /** A receipt is valid without this, because the witnesses checked the signature before they signed. */
   publisherSignatureIntact: boolean;
   timestamp: Timestamp | undefined;
@@ -112,7 +114,10 @@ async function readReceipt(cluster: Cluster, known: Chain, bytes: Uint8Array) {
   const above = Array.from({ length: count }, () => reader.bytes(reader.u16())).reverse();
   const range = await verifyRange(cluster, chain, certificate, [signed, ...above]);
   const statement = range.statements[0]!;
-  const batch = makeBatch(chain, range, statement, await readMessages(cluster, reader, statement));
+  const held = await readMessages(cluster, reader, statement);
+  const batch = makeBatch(chain, range, statement, readChosen(reader, held));
+  const chosen = new Set(batch.messages);
+  const neighbours = held.filter(message => !chosen.has(message));
   const headCount = version >= 3 ? reader.u8() : 0;
   const isDated = version === 3 || headCount > 0;
   const timestamp = isDated ? await readTimestamp(cluster, chain, reader, batch, headCount) : undefined;
@@ -124,7 +129,8 @@ async function readReceipt(cluster: Cluster, known: Chain, bytes: Uint8Array) {
   reader.end();
   const publisherSignatureIntact = await isSigned(statement.publisher, signed, signature);
   const restores = [...chain.restores];
-  return { chain, receipt: { ...batch, publisherSignatureIntact, timestamp, latestEpoch: chain.epoch, restores } };
+  const receipt = { ...batch, neighbours, publisherSignatureIntact, timestamp, latestEpoch: chain.epoch, restores };
+  return { chain, receipt };
 }
 
 async function readProvenChunk(reader: Reader, statement: Statement) {
@@ -147,8 +153,10 @@ async function readMessages(cluster: Cluster, reader: Reader, statement: Stateme
     last = index;
   }
   reader.require(chunks.length > 0, 'it has no messages');
-  const messages = decodeChunks(cluster.limits, statement, table.bytes, chunks);
+  return decodeChunks(cluster.limits, statement, table.bytes, chunks);
+}
 
+function readChosen(reader: Reader, messages: Message[]): Message[] {
   const count = reader.u32();
   if (count === 0) return messages;
   const chosen: Message[] = [];

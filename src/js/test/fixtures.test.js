@@ -15,9 +15,10 @@ for (const { name, path, folder, bytes } of all) {
     const theirs = stdout.trim().split('\n').map(line => JSON.parse(line)).filter(line => line.event === 'message')
       .map(it => [it.publisher, it.stream, BigInt(it.sequence), it.position, it.subject ?? '', it.contentType ?? '',
         it.payloadBase64 ?? Buffer.from(it.payload).toString('base64')]);
-    const ours = batches.flatMap(({ publisher, stream, sequence, messages }) => messages
-      .map(it => [publisher, stream, sequence, it.position, it.subject, it.contentType,
-        Buffer.from(it.payload ?? it.raw).toString('base64')]));
+    const ours = batches.flatMap(({ publisher, stream, sequence, messages, neighbours = [] }) =>
+      [...messages, ...neighbours].sort((one, other) => one.position - other.position)
+        .map(it => [publisher, stream, sequence, it.position, it.subject, it.contentType,
+          Buffer.from(it.payload ?? it.raw).toString('base64')]));
     assert.ok(ours.length > 0);
     assert.deepEqual(ours, theirs);
   });
