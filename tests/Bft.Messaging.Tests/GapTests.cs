@@ -43,8 +43,9 @@ public sealed class GapTests : ClusterTest
     [Trait("Category", "CI")]
     public async Task R12_what_was_gone_when_a_cursor_began_is_no_gap_but_a_later_stream_is()
     {
-        // Retention begins with the publisher that has the most.
-        await PublishAsync(Cluster.CreateBus("carol"), "gone with its stream".PadRight(5000));
+        // Retention cannot tell which of two streams is older within one step of a witness's clock.
+        await PublishAsync(Cluster.CreateBus("carol"), "gone with its stream");
+        await Task.Delay(TimeSpan.FromMilliseconds(2 * Storage.WitnessJournal.ClockStep), Limit);
         await PublishAsync(Alice, "gone", "first");
         await (await Bob.Client.SubscribeAsync(Cut, new() { CursorName = "ledger" }, Limit)).DisposeAsync();
         Assert.Equal(["first"], await ReadAsync(Ledger));
