@@ -41,4 +41,30 @@ public sealed class PositionTests : ClusterTest
         Assert.Equal([missing], (await reports.Reader.ReadAsync(Limit)).Batches);
         Assert.Equal(0, reports.Reader.Count);
     }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task R12_a_position_in_a_stream_that_is_gone_is_reported_and_stops_nothing(bool untilEnd)
+    {
+        TaskCompletionSource reported = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using BftClient bob = BftClient.Connect(BftClientOptions.FromFiles(Cluster.ClusterFilePath, Cluster.KeyFileOf("bob")) with
+        {
+            OnNotice = notice =>
+            {
+                if (notice is PositionBeyondEnd)
+                {
+                    reported.TrySetResult();
+                }
+            },
+        });
+        Cursor position = new(new Topic("news"));
+        position.Set(new StreamId(Crypto.Sha256.Hash("gone"u8)), new CursorPosition(new Sequence(3)));
+        await Cluster.CreateBus("alice").PublishAsync("news", Text("new"), null, Limit);
+
+        await using Subscription news = await bob.SubscribeAsync(position.Topic, new() { StartAt = position, UntilEnd = untilEnd }, Limit);
+        await reported.Task.WaitAsync(Limit);
+
+        Assert.Equal("new"u8.ToArray(), (await news.FirstAsync(Limit)).Message.Payload.ToArray());
+    }
 }

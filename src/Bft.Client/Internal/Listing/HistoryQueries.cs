@@ -103,7 +103,8 @@ internal sealed class HistoryQueries(IHistoryHost host)
         }
 
         // R12: only the end of the present epoch has a digest, and a stream that a restore has closed is older (B2).
-        Slot[] open = Array.FindAll(lost, batch => !end.IsAfterRestore || end.Positions.PositionOf(batch.Stream).Last != default);
+        Slot[] open = Array.FindAll(lost, batch =>
+            end.Positions.Positions.TryGetValue(batch.Stream, out CursorPosition at) && (!end.IsAfterRestore || at.Last != default));
         if (reader is { StopsAtGaps: true } && open.Length > 0)
         {
             throw new CursorAheadException(position.Topic, reader.CursorName, open);

@@ -30,7 +30,7 @@ internal sealed partial class ReceiverDriver
             return;
         }
 
-        _guard.OnAhead(IsAfterRestore ? Array.FindAll(lost, batch => Positions.IsOpen(batch.Stream)) : lost);
+        _guard.OnAhead(Array.FindAll(lost, batch => Positions.IsOpen(batch.Stream)));
         if (_guard.Stop is { } stop)
         {
             _outputs.Stopped(stop);
