@@ -47,7 +47,10 @@ public sealed class StandbyTests(GatewayCluster cluster)
         await worker.ConsumeAsync("jobs");
         Assert.Equal(("missed", "kept", "job"),
             (await back.ReadTextAsync(), await late.ReadTextAsync(), (await worker.NextAsync()).Text()));
-        Assert.Equal(both[1].Data.GetRawText(), (await EventStreamTests.ReadAsync(second, events, 1))[0].Data.GetRawText());
+
+        // The job is in the topic too, and two publishers' messages come in either order.
+        string?[] rest = [.. (await EventStreamTests.ReadAsync(second, events, 2)).Select(one => one.Data.GetProperty("payload").GetString())];
+        Assert.Equal(["job", both[1].Data.GetProperty("payload").GetString()], rest.Order(StringComparer.Ordinal));
         Assert.Equal("unread", (await MailAsync(second)).GetProperty("payload").GetString());
 
         static async Task<JsonElement> MailAsync(LocalGateway gateway) => JsonElement.Parse(await gateway.Http.GetStringAsync("/inbox"));
