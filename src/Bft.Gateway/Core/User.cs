@@ -15,6 +15,13 @@ internal sealed record User(string Name, IReadOnlyList<string> Publish, IReadOnl
     /// <summary>The hash of the password with which this user logs in.</summary>
     public string Password { get; init; } = "";
 
+    /// <summary>Returns the message id for one that this user has chosen. Its name has no colon.</summary>
+    /// <remarks>
+    /// All users publish with one key. Readers drop duplicates by the id, and answers find their requests by it, so no
+    /// two users may have the same.
+    /// </remarks>
+    public string? IdFor(string? chosen) => string.IsNullOrEmpty(chosen) || Name.Length == 0 ? chosen : $"{Name}:{chosen}";
+
     public bool MayPublish(Topic topic) => Covers(Publish, topic.Name);
 
     public bool MayRead(Topic topic) => Covers(Read, topic.Name);

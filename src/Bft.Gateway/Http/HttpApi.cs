@@ -124,7 +124,7 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
             ("GET", "openapi.json", null) => DescribeAsync(http),
             ("GET", "topics", { }) => _events.ServeAsync(http, user, Readable(name, user)),
             ("POST", "topics", { }) when Find(name, user.MayPublish, hub.Writer.MayPublish, "publish in") is var topic =>
-                CallAsync(http, (body, token) => PublishAsync(http, topic, body, token)),
+                CallAsync(http, (body, token) => PublishAsync(http, user, topic, body, token)),
             ("POST", "cursors", { }) => CallAsync(http, (body, _) => _events.CommitAsync(http, user, name, body)),
             ("DELETE", "cursors", { }) => _events.DeleteAsync(http, user, name),
             ("POST", "queues", { }) => Queues.FetchAsync(http, user, WhollyReadable(name, user)),
@@ -184,13 +184,13 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
             ? throw new Problem(404, $"The gateway does not serve the topic '{topic}'. Start it with --topic for that.")
         : throw new Problem(403, $"The user or the gateway's key may not {what} the topic '{topic}'.");
 
-    private async Task PublishAsync(HttpContext http, Topic topic, byte[] body, CancellationToken cancellationToken)
+    private async Task PublishAsync(HttpContext http, User user, Topic topic, byte[] body, CancellationToken cancellationToken)
     {
         http.Request.Allow("subject", "key", "receipt", "retain", "timeout");
         (bool wantsReceipt, bool isRetained) = (http.Request.Flag("receipt"), http.Request.Flag("retain"));
         Message message = http.Request.Message(body);
         message = isRetained ? message with { Headers = [.. message.Headers!, new(Entry.RetainHeader, "1"u8.ToArray())] } : message;
-        message = new Envelope { Id = http.Request.Id(), Time = hub.Writer.TimeFor(topic, message.Subject, isRetained) }.Wrap(message);
+        message = new Envelope { Id = http.Request.Id(user), Time = hub.Writer.TimeFor(topic, message.Subject, isRetained) }.Wrap(message);
         if (isRetained && !hub.Writer.MayRetain(new(topic, message)))
         {
             throw new Problem(429, RetainedStore.NoRoom);

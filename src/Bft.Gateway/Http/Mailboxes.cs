@@ -28,7 +28,7 @@ internal sealed class Mailboxes(Hub hub)
         http.Request.Allow("subject", "key", "wait", "receipt", "timeout");
         recipient = await AllowedNameAsync(user, recipient, cancellationToken);
         bool wantsReceipt = http.Request.Flag("receipt");
-        SendOptions options = new() { MsgId = http.Request.Id(), WaitForAck = http.Request.Time("wait") };
+        SendOptions options = new() { MsgId = http.Request.Id(user), WaitForAck = http.Request.Time("wait") };
         SendResult sent = await hub.Bus.SendAsync(recipient, http.Request.Message(body), options, cancellationToken);
         bool isAccepted = options.WaitForAck is not null;
         if (wantsReceipt && isAccepted
@@ -55,10 +55,7 @@ internal sealed class Mailboxes(Hub hub)
         http.Request.Allow("subject", "key", "timeout");
         responder = await AllowedNameAsync(user, responder, cancellationToken);
         Message request = http.Request.Message(body);
-
-        // An answer finds its request by the id, so one user's late answer must not fit another's request.
-        string? id = http.Request.Id();
-        SendOptions options = new() { MsgId = id is null || user.Name.Length == 0 ? id : $"{user.Name}:{id}" };
+        SendOptions options = new() { MsgId = http.Request.Id(user) };
         ReceivedMessage answer = await hub.Bus.RequestAsync(responder, request, http.Request.Timeout(), options, cancellationToken);
         await http.AnswerAsync(fields => MessageJson.WriteReceived(fields, answer));
     }

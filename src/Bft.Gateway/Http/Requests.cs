@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using System.Text.Json;
 using Bft.Configuration;
+using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.WebUtilities;
@@ -65,7 +66,17 @@ internal static class Requests
 
     public static TimeSpan Timeout(this HttpRequest request) => request.Time("timeout") ?? TimeSpan.FromSeconds(30);
 
-    public static string? Id(this HttpRequest request) => request.Headers["Idempotency-Key"].ToString().Trim('"') is { Length: > 0 } id ? id : null;
+    public static string? Id(this HttpRequest request, User user)
+    {
+        if (user.IdFor(request.Headers["Idempotency-Key"].ToString().Trim('"')) is not { Length: > 0 } id)
+        {
+            return null;
+        }
+
+        return Encoding.UTF8.GetByteCount(id) <= Envelope.IdBytesMax
+            ? id
+            : throw new Problem(400, $"The Idempotency-Key is too long. With the user's name and a colon, it may have {Envelope.IdBytesMax} bytes.");
+    }
 
     /// <summary>
     /// Receives the body for as long as it makes progress. A large one waits for memory, which it keeps until the

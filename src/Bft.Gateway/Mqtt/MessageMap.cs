@@ -72,7 +72,7 @@ internal sealed class MessageMap(Hub hub)
         string? id = null;
         foreach (MqttUserProperty property in packet.UserProperties ?? [])
         {
-            id = property.Name == IdHeader ? Encoding.UTF8.GetString(property.ValueBuffer.Span) : id;
+            id = property.Name == IdHeader ? user.IdFor(Encoding.UTF8.GetString(property.ValueBuffer.Span)) : id;
             if (property.Name is not (IdHeader or PublisherProperty))
             {
                 (headers ??= []).Add(Entry.IsReserved(property.Name)
@@ -89,7 +89,9 @@ internal sealed class MessageMap(Hub hub)
         {
             DateTimeOffset? end = expires ? hub.Time.GetUtcNow().AddSeconds(packet.MessageExpiryInterval) : null;
             message = id is not null && Encoding.UTF8.GetByteCount(id) is 0 or > Envelope.IdBytesMax
-                ? throw new MqttRefusal(Reason.ImplementationSpecific, $"The property {IdHeader} must have 1 to {Envelope.IdBytesMax} bytes.")
+                ? throw new MqttRefusal(
+                    Reason.ImplementationSpecific,
+                    $"The property {IdHeader} must have 1 to {Envelope.IdBytesMax} bytes, with the user's name and a colon.")
                 : new Envelope { Id = id, Time = hub.Writer.TimeFor(topic, subject, packet.Retain), Expires = end }.Wrap(message);
         }
 

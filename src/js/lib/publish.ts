@@ -43,11 +43,16 @@ export async function publish(
   const isOurs = receipt.messages.some(message => message.kind === 'plain'
     && message.subject === subject && equal(message.payload, body)
     && (contentType === undefined || message.contentType === contentType)
-    && message.headers.some(header => header.name === 'bft-id' && textOf(header.value) === id));
+    && message.headers.some(header => header.name === 'bft-id' && isId(textOf(header.value), id)));
   check(receipt.topic === topic && isOurs, 'unexpected', "The gateway's receipt is for another message.");
   check(isExpected(receipt.publisher), 'unexpected', `The publisher ${receipt.publisher} is not an expected one.`);
   check(receipt.epoch >= cluster.epoch, 'stale', "A retired committee has signed the gateway's receipt.");
   return { receipt, bytes };
+}
+
+/** A gateway with users puts the user's name and a colon before the id. */
+function isId(certified: string | undefined, id: string) {
+  return certified === id || certified?.slice(certified.indexOf(':') + 1) === id;
 }
 
 async function fetchReceipt(url: string, init: RequestInit, { signal, timeoutMs }: PublishOptions) {

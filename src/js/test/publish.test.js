@@ -8,7 +8,7 @@ const cluster = await Cluster.parse(yaml);
 
 async function publishThrough(t, lie, known = cluster) {
   const gateway = await serve(t, (request, response) => {
-    const { payload = 'hi', subject = 'a/b', id = request.headers['idempotency-key'] } = lie;
+    const { payload = 'hi', subject = 'a/b', id = (lie.user ?? '') + request.headers['idempotency-key'] } = lie;
     const batch = new Stream(lie).addChunks([message(payload, { 'bft-id': id })], { subject });
     response.end(lie.answer ?? JSON.stringify({ receipt: receipt(batch, lie).toString('base64') }));
   });
@@ -17,6 +17,7 @@ async function publishThrough(t, lie, known = cluster) {
 
 test('publish accepts only the receipt of its own message', async t => {
   assert.equal((await publishThrough(t, {})).receipt.topic, 'news');
+  assert.equal((await publishThrough(t, { user: 'ann:' })).receipt.topic, 'news');
   for (const field of ['topic', 'payload', 'subject', 'id', 'publisher']) {
     await assert.rejects(publishThrough(t, { [field]: 'other' }), { code: 'unexpected' }, field);
   }

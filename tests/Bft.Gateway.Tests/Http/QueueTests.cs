@@ -80,6 +80,39 @@ public sealed class QueueTests(GatewayCluster cluster)
         }
     }
 
+    [Fact]
+    public async Task Users_who_choose_the_same_id_for_the_same_job_do_not_drop_each_others()
+    {
+        string hash = PasswordHash.Of("secret"u8, PasswordHash.IterationsMin).ToString();
+        string rights = $"password: '{hash}', publish: ['*'], read: ['*']";
+        UserFile users = UserFile.Parse($"users: [{{name: ann, {rights}}}, {{name: ben, {rights}}}, {{name: cleo, {rights}}}]", "users.yaml");
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Users = users });
+        gateway.Http.DefaultRequestHeaders.Add("Idempotency-Key", "1");
+        foreach (string user in (string[])["ann", "ann", "ben"])
+        {
+            gateway.Http.DefaultRequestHeaders.Authorization =
+                new("Basic", Convert.ToBase64String(System.Text.Encoding.ASCII.GetBytes($"{user}:secret")));
+            await gateway.PostAsync($"/topics/{gateway.Name}", "a chair");
+        }
+
+        using RawMqtt cleo = await gateway.ConnectAsync("cleo", change: TestMessages.Login("cleo", "secret"));
+        MQTTnet.Packets.MqttPublishPacket posing = RawMqtt.Publish(gateway.Name, "a chair");
+        posing.UserProperties = [TestMessages.Property("bft-id", "ann:1")];
+        await cleo.PublishAsync(posing);
+        await gateway.PostAsync($"/topics/{gateway.Name}", "the end");
+
+        List<string> ids = [];
+        for (string last = ""; last != "the end";)
+        {
+            JsonElement job = Assert.Single(await FetchAsync(gateway, $"/queues/{gateway.Name}?group=workers&ackWait=10m"));
+            await gateway.PostAsync(Text(job, "ack"));
+            ids.Add(Text(job, "id"));
+            last = Text(job, "payload");
+        }
+
+        Assert.Equal(["ann:1", "ben:1", "cleo:ann:1", "ben:1"], ids);
+    }
+
     private static string Text(JsonElement job, string field) => job.GetProperty(field).GetString()!;
 
     private static async Task<JsonElement[]> FetchAsync(LocalGateway gateway, string path)
