@@ -39,12 +39,10 @@ internal sealed class Entry : IRetainedMessage
     public required Message Message { get; init; }
 
     /// <summary>What the state holds of it. An encrypted message stays so, because the witnesses can read the state.</summary>
-    /// <remarks>An empty one needs no secrecy, and must look empty to delete a retained message.</remarks>
-    public Message SavedMessage => Encrypted?.Value is not { } signed ? Message
-        : Message.Payload.IsEmpty ? signed with { Payload = default }
-        : signed;
+    public Message SavedMessage => Encrypted?.Value ?? Message;
 
-    Message IRetainedMessage.Message => SavedMessage;
+    /// <summary>An empty message must look empty, so that it deletes a retained one.</summary>
+    Message IRetainedMessage.Message => Message.Payload.IsEmpty ? SavedMessage with { Payload = default } : SavedMessage;
 
     public required Envelope Envelope { get; init; }
 
@@ -71,6 +69,9 @@ internal sealed class Entry : IRetainedMessage
 
     /// <summary>Whether it is a part of a large message, or the bookkeeping of a table.</summary>
     public bool IsInternal { get; private init; }
+
+    /// <summary>Whether it is a part of a large message, which may be encrypted.</summary>
+    public bool IsPart { get; private init; }
 
     /// <summary>What it contributes to a large message, which only AMQP queues can carry.</summary>
     public LargePiece? Large { get; private init; }
@@ -117,10 +118,23 @@ internal sealed class Entry : IRetainedMessage
             After = delivery.CommitPoint.Position,
             IsPossibleRepeat = delivery.IsPossibleRepeat,
             IsInternal = envelope is null,
+            IsPart = envelope is null && Envelope.Read(delivery.Message, out Envelope outer) is null && outer.IsLarge,
             Error = error,
             Large = large?.Manifest is { } manifest ? large with { Manifest = CopyOf(manifest) } : large,
         };
     }
+
+    /// <summary>M3: stands for dead letters that the gateway's key may not read, so that readers pass them without a gap.</summary>
+    public static Entry Withheld(Topic topic, SlotsSkipped batches) => new()
+    {
+        Topic = topic,
+        Publisher = default,
+        Message = new Message { Subject = "" },
+        Envelope = Envelope.None,
+        Position = new MessagePosition(batches.Stream, batches.First, 0),
+        After = new CursorPosition(batches.Floor),
+        IsInternal = true,
+    };
 
     /// <summary>Makes the entry of a message that was saved. It has no position.</summary>
     public static Entry Restore(Topic topic, PublicKey publisher, Message message, NameMap names, MessageBus? bus = null)
@@ -148,6 +162,7 @@ internal sealed class Entry : IRetainedMessage
         Message = Large!.Manifest!.Value with { Payload = body },
         Envelope = Envelope,
         Position = Position,
+        Counter = Counter,
         IsPossibleRepeat = IsPossibleRepeat,
     };
 

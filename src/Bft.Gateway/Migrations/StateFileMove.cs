@@ -46,6 +46,7 @@ internal sealed class StateFileMove
         }
 
         older.AddTopics(new NameMap(process.Options.Topics, process.Options.Root));
+        DecryptedMessages.Encrypt(values, process.Bus, Log);
         _values = values.ToDictionary(pair => TopicStore.JsonPrefix + pair.Key, pair => pair.Value, StringComparer.Ordinal);
     }
 

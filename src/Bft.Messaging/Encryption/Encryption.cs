@@ -36,6 +36,9 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
 
     public string KeyFolder => _ring.Folder;
 
+    /// <summary>The public key of this host's newest private key, or null if it has none.</summary>
+    public byte[]? NewestOwnKey => FormerRings.Append(_ring).LastOrDefault(ring => !ring.IsEmpty)?.Newest(makeNew: false);
+
     /// <summary>The keys of this client's former identities open old messages, and are never published again.</summary>
     private KeyRing[] FormerRings => bus.Client.Cluster.ClientOf(bus.Client.Identity) is null
         ? []

@@ -21,6 +21,8 @@ internal static class SealedMessage
         Encoding.UTF8.GetBytes($"bft-seal-1\n{cluster}\n{sender}\n{topic.Name}");
 
     /// <summary>A message with a key gets one outer key for its sender, which keeps it in order in a consumer group.</summary>
+    public static ReadOnlyMemory<byte> OuterKeyOf(byte[] context) => SHA256.HashData(context).AsMemory(0, 8);
+
     public static Message Seal(Envelope envelope, in Message message, ContentKey key, byte[] context)
     {
         if (message.Headers is { Count: > FormatLimits.HeaderCountMax } || message.Headers?.Any(header => Envelope.IsReserved(header.Name)) == true)
@@ -31,7 +33,7 @@ internal static class SealedMessage
         Message outer = (envelope with { IsSealed = true }).Wrap(new Message
         {
             Subject = message.Subject,
-            Key = message.Key.IsEmpty ? default : SHA256.HashData(context).AsMemory(0, 8),
+            Key = message.Key.IsEmpty ? default : OuterKeyOf(context),
         });
         ArraySegment<byte> plain = Encode(message, withPayload: true);
         byte[] payload = new byte[key.Header.Length + NonceBytes + plain.Count + TagBytes];

@@ -80,8 +80,10 @@ public sealed class StateTopicTests(GatewayCluster cluster)
         Assert.Null(gateway.Client.Cluster.PolicyFor(new Topic("gateway/former")));
     }
 
-    [Fact]
-    public async Task An_encrypted_message_is_saved_as_it_was_signed_and_outlasts_a_host_without_its_key()
+    [Theory]
+    [InlineData(null)]
+    [InlineData("a key")]
+    public async Task An_encrypted_message_is_saved_as_it_was_signed_and_outlasts_a_host_without_its_key(string? key)
     {
         await using LocalGateway gateway = await cluster.StartAsync();
         await KeepAsync(gateway, "door");
@@ -93,7 +95,8 @@ public sealed class StateTopicTests(GatewayCluster cluster)
         await using BftClient other = cluster.Witnesses.Connect("other");
         await using MessageBus bus = other.CreateBus();
         await bus.PublishAsync(
-            gateway.Name, TestMessages.Of("command", "top secret", "mqtt-retain=1"), new SendOptions { EncryptTo = [gateway.Name] });
+            gateway.Name, TestMessages.Of("command", "top secret", "mqtt-retain=1"),
+            new SendOptions { EncryptTo = [gateway.Name], Key = key });
         using (RawMqtt reader = await gateway.ConnectAsync("reader"))
         {
             await reader.SubscribeAsync("#");
@@ -111,6 +114,7 @@ public sealed class StateTopicTests(GatewayCluster cluster)
 
         await gateway.StartAsync();
 
+        Assert.DoesNotContain("lacks the key", gateway.Log, StringComparison.Ordinal);
         string saved = string.Concat((await gateway.SavedAsync()).Restore().Values.Select(Encoding.UTF8.GetString));
         Assert.DoesNotContain(Convert.ToBase64String("top secre"u8), saved, StringComparison.Ordinal);
         using RawMqtt door = await gateway.ConnectAsync("door", isDurable: true), late = await gateway.ConnectAsync("late");

@@ -1,5 +1,6 @@
 using System.Text;
 using Bft.Gateway.Migrations;
+using Bft.Messaging;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway.Tests;
@@ -59,6 +60,29 @@ public sealed class StateFileMoveTests(GatewayCluster cluster)
         replaces = true;
         await old.StartAsync();
         Assert.Equal((true, false), (await HasSessionAsync(old, "device-0"), await HasSessionAsync(old, "newcomer")));
+    }
+
+    [Fact]
+    public async Task The_witnesses_see_no_message_of_a_state_file_that_its_gateway_may_have_decrypted()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        await using (MessageBus own = gateway.Client.CreateBus())
+        {
+            await own.PublishEncryptionKeyAsync();
+        }
+
+        await gateway.StopAsync();
+        WriteFile(gateway);
+
+        await gateway.StartAsync();
+
+        string saved = string.Concat((await gateway.SavedAsync()).Restore().Values.Select(Encoding.UTF8.GetString));
+        Assert.DoesNotContain(Convert.ToBase64String("value "u8), saved, StringComparison.Ordinal);
+        Assert.DoesNotContain(Convert.ToBase64String("command 1"u8), saved, StringComparison.Ordinal);
+        using RawMqtt device = await gateway.ConnectAsync("device-1", isDurable: true);
+        Assert.Equal(["command 1"], await device.TakeAsync(1));
+        await device.SubscribeAsync($"{gateway.Name}/meter/7");
+        Assert.Equal(["value 7"], await device.TakeAsync(1));
     }
 
     [Fact]
