@@ -38,6 +38,14 @@ public sealed record BusOptions
     /// <value>The default is 4 GiB.</value>
     public long SpoolBytesPerSenderMax { get; init; } = 4L << 30;
 
+    /// <summary>Lets this bus write a table with an age limit, although it may not read the topic.</summary>
+    /// <remarks>
+    /// The bus publishes its values again before they are deleted, and cannot see whether another process with its key has
+    /// replaced them. Set it only if no other process writes the same keys with this identity.
+    /// </remarks>
+    /// <value>The default is false.</value>
+    public bool AllowStaleTableValues { get; init; }
+
     /// <summary>The clock for the time and expiry of messages.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 

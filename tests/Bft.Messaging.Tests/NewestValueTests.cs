@@ -77,6 +77,23 @@ public sealed class NewestValueTests : ClusterTest
     }
 
     [Fact]
+    public async Task A_writer_that_could_not_see_newer_values_must_accept_that_it_brings_old_ones_back()
+    {
+        await using BftTestCluster cluster = await BftTestCluster.StartAsync(
+            new() { Topics = ["brief: {publish: [alice], read: [bob], retainAge: 2s}", "lasting: {publish: [alice], read: [bob]}"] }, Limit);
+        MessageBus careful = cluster.CreateBus("alice"), reader = cluster.CreateBus("bob");
+        await careful.PutAsync("lasting", "k", Text("1"), cancellationToken: Limit);
+        PolicyException refusal = await Assert.ThrowsAsync<PolicyException>(() => careful.PutAsync("brief", "k", Text("1")));
+        Assert.Contains(nameof(BusOptions.AllowStaleTableValues), refusal.Message, StringComparison.Ordinal);
+
+        await cluster.CreateBus("alice", new() { AllowStaleTableValues = true }).PutAsync("brief", "k", Text("old"));
+        await careful.PublishAsync("brief", Text("new", "k"), cancellationToken: Limit);
+
+        // This is the risk that the option names.
+        await reader.ReadAsync("brief").SkipWhile(message => message.GetText() != "new").FirstAsync(message => message.GetText() == "old", Limit);
+    }
+
+    [Fact]
     public async Task An_encoder_that_can_no_longer_read_the_keys_fails()
     {
         await Cluster.CreateBus("bob").PublishEncryptionKeyAsync();

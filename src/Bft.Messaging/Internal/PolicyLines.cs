@@ -41,6 +41,12 @@ internal static class PolicyLines
         $"Encryption needs the topic {Quoted(topic.Name)}, which {NameOf(client)} may not use. {Put}\n"
         + $"  {Quoted(topic.Name)}: {{publish: [\"*\"], read: [\"*\"]}}");
 
+    public static PolicyException ForTable(BftClient client, Topic topic) => new(
+        $"The table {Quoted(topic.Name)} has an age limit, so its writer publishes its values again. One that may not read it "
+        + "can thereby bring back a value that another process with its key has replaced. "
+        + $"{client.Cluster.HowToAllow(topic, client.Identity, toRead: true)} "
+        + "If no other process writes with this key, set BusOptions.AllowStaleTableValues instead.");
+
     public static string NoClient(PublicKey key) =>
         $"The key {key} belongs to no client, or was retired. An admin adds a client with `bft client add NAME`.";
 

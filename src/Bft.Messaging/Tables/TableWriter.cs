@@ -1,5 +1,6 @@
 using System.Text;
 using Bft.Client;
+using Bft.Configuration;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
@@ -33,10 +34,17 @@ internal sealed class TableWriter : IAsyncDisposable
     /// <exception cref="BftException">Publishing the entries again has failed, so they would expire.</exception>
     public async Task<PublishedMessage> WriteAsync(Envelope envelope, Message message, CancellationToken cancellationToken)
     {
-        if (_bus.Client.HasDirectory())
+        bool hasDirectory = _bus.Client.HasDirectory();
+        if (hasDirectory)
         {
             // The topic may have been added, given an age limit, or removed and added again.
             await _bus.LearnPolicyAsync(_topic, cancellationToken).ConfigureAwait(false);
+            await _bus.Client.LearnUnlessAsync(cluster => !IsBlind(cluster), cancellationToken).ConfigureAwait(false);
+        }
+
+        ThrowIfBlind();
+        if (hasDirectory)
+        {
             StartRounds();
         }
 
@@ -73,6 +81,18 @@ internal sealed class TableWriter : IAsyncDisposable
 
     private TimeSpan? Interval() =>
         _bus.Client.Cluster.PolicyFor(_topic)?.RetainAge is { } age ? TimeSpan.FromDays(Math.Min(age.TotalDays / 2, 30)) : null;
+
+    /// <summary>A writer that cannot read would repeat its values after other runs with its key have replaced them.</summary>
+    private bool IsBlind(ClusterFile cluster) => !_bus.Options.AllowStaleTableValues && cluster.PolicyFor(_topic)?.RetainAge is not null
+        && cluster.MayPublish(_topic, _bus.Client.Identity) && !cluster.MayRead(_topic, _bus.Client.Identity);
+
+    private void ThrowIfBlind()
+    {
+        if (IsBlind(_bus.Client.Cluster))
+        {
+            throw PolicyLines.ForTable(_bus.Client, _topic);
+        }
+    }
 
     private void StartRounds()
     {
@@ -116,6 +136,7 @@ internal sealed class TableWriter : IAsyncDisposable
     {
         await MarkAsync(RoundBegin).ConfigureAwait(false);
         await _bus.Client.LearnAsync(_ending.Token).ConfigureAwait(false);
+        ThrowIfBlind();
         await (_bus.Client.Cluster.MayRead(_topic, _bus.Client.Identity) ? TakeOverAsync() : Task.CompletedTask).ConfigureAwait(false);
         string[] keys;
         lock (_gate)
