@@ -105,6 +105,10 @@ internal sealed class CatchUp
             {
                 await HandOverAsync(batch, cancellationToken);
             }
+            else if (next.Gaps.Any(gap => gap.IsWithheld))
+            {
+                await HandOverAsync([.. next.Gaps.Where(gap => gap.IsWithheld).Select(gap => Entry.Withheld(from.Topic, gap))], cancellationToken);
+            }
         }
 
         await TakenAsync(cancellationToken);
@@ -120,13 +124,18 @@ internal sealed class CatchUp
                 part.Add(Entry.Of(batch[next++], _hub.Bus, _hub.Names));
             }
 
-            await TakenAsync(cancellationToken);
-            using (_hub.StateLock.Enter())
-            {
-                part.ForEach(_entries.Enqueue);
-                _beganAt = Math.Min(_beganAt, _movedAt = _hub.Time.MonotonicMs);
-                _wake();
-            }
+            await HandOverAsync(part, cancellationToken);
+        }
+    }
+
+    private async Task HandOverAsync(List<Entry> entries, CancellationToken cancellationToken)
+    {
+        await TakenAsync(cancellationToken);
+        using (_hub.StateLock.Enter())
+        {
+            entries.ForEach(_entries.Enqueue);
+            _beganAt = Math.Min(_beganAt, _movedAt = _hub.Time.MonotonicMs);
+            _wake();
         }
     }
 

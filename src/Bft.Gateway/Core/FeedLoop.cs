@@ -213,7 +213,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
     private void Skip(IReadOnlyList<SlotsSkipped> gaps)
     {
         Cursor floors = new(feed.Topic);
-        foreach (SlotsSkipped gap in gaps)
+        foreach (SlotsSkipped gap in gaps.Where(gap => !gap.IsWithheld))
         {
             floors.Set(gap.Stream, new CursorPosition(gap.Floor));
         }
@@ -222,6 +222,10 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
         {
             _attempt!.Token.ThrowIfCancellationRequested();
             feed.MoveTo(floors);
+            foreach (SlotsSkipped withheld in gaps.Where(gap => gap.IsWithheld))
+            {
+                feed.Pass(withheld);
+            }
         }
     }
 }

@@ -127,13 +127,7 @@ internal sealed class TopicFeed : ISaved
         }
 
         _counters[batch.Header.Id] = batch.Header.Incarnation.Counter;
-        if (Head.PositionOf(batch.Header.Id).Next < entries[0].Position.Sequence)
-        {
-            Cursor start = new(Topic);
-            start.Set(batch.Header.Id, new CursorPosition(entries[0].Position.Sequence));
-            MoveTo(start);
-        }
-
+        MoveBefore(entries[0]);
         if (entries[0].Position.Index == batch.FirstPosition)
         {
             _hub.Retained.OnBatch(Topic, batch);
@@ -152,6 +146,19 @@ internal sealed class TopicFeed : ISaved
         }
 
         OnAdvanced();
+    }
+
+    /// <summary>Passes batches that are withheld from the gateway. No client could have got them, so they are no gap.</summary>
+    public void Pass(SlotsSkipped withheld)
+    {
+        if (!_gone.Contains(withheld.Stream) && Head.PositionOf(withheld.Stream).Next < withheld.Floor)
+        {
+            Entry entry = Entry.Withheld(Topic, withheld);
+            MoveBefore(entry);
+            Head.Set(withheld.Stream, entry.After);
+            Recent.Add(entry);
+            OnAdvanced();
+        }
     }
 
     /// <summary>Moves to the first position, or past what the witnesses no longer have.</summary>
@@ -262,6 +269,16 @@ internal sealed class TopicFeed : ISaved
     /// <summary>Nobody must wait for a batch that the feed cannot read, so that counts as passed.</summary>
     private bool HasPassed(CertifiedBatch batch) =>
         Head.PositionOf(batch.Header.Id).Next > batch.Sequence || IsBarred || IsPurged(batch.Header);
+
+    private void MoveBefore(Entry entry)
+    {
+        if (Head.PositionOf(entry.Position.Stream).Next < entry.Position.Sequence)
+        {
+            Cursor start = new(Topic);
+            start.Set(entry.Position.Stream, new CursorPosition(entry.Position.Sequence));
+            MoveTo(start);
+        }
+    }
 
     private void OnAdvanced()
     {
