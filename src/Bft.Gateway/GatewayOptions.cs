@@ -52,6 +52,9 @@ internal sealed record GatewayOptions
     /// <summary>Whether queues may use a topic whose retention deletes messages that still wait.</summary>
     public bool AllowsRetentionLoss { get; init; }
 
+    /// <summary>Whether a message that cannot be passed on counts as done, including those that earlier runs have kept.</summary>
+    public bool DiscardsUndelivered { get; init; }
+
     /// <summary>The TLS certificate of all listeners with its key, followed by its chain. Null means no TLS.</summary>
     public X509Certificate2Collection? Certificates { get; init; }
 

@@ -84,7 +84,7 @@ internal sealed class GatewayRun(GatewayProcess process)
         _hub = hub;
         List<Func<Task>> loops =
         [
-            broker.RunAsync, new TopicWatch(hub).RunAsync, hub.Directory.RunAsync,
+            broker.RunAsync, broker.RetryUndeliveredAsync, new TopicWatch(hub).RunAsync, hub.Directory.RunAsync,
             () => SettingsWatch.RunAsync(hub), () => TidyAsync(hub, broker, api),
         ];
         if (topic is not null)
@@ -125,6 +125,7 @@ internal sealed class GatewayRun(GatewayProcess process)
         {
             hub.Retained.Load();
             hub.Topics.Load();
+            hub.Undelivered.Load();
             Broker broker = new(hub);
             HttpApi api = new(hub, (input, output, address) => MqttConnection.ServeAsync(broker, new(input, output, address)));
             hub.OnTopicsChanged += api.Queues.CloseBarred;

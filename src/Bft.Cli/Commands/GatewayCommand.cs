@@ -72,6 +72,11 @@ internal static class GatewayCommand
         Description = "Serve AMQP queues and HTTP workers although a topic's retention can delete messages that still wait.",
     };
 
+    private static readonly Option<bool> DiscardUndelivered = new("--discard-undelivered")
+    {
+        Description = "Give up the messages that queues and durable sessions cannot get, such as those that are too large or do not open.",
+    };
+
     private static readonly Option<bool> NoTls = new("--no-tls")
     {
         Description = "Listen without TLS in a private network, such as that of containers. Passwords and messages are readable there.",
@@ -92,7 +97,7 @@ internal static class GatewayCommand
         Takes =
         [
             Options.Cluster, Options.Identity, Mqtt, Http, Amqp, Topics, Root, Public, VirtualHostOption.Option, Users,
-            DashboardCommand.AnyLocalUser, RetentionLoss,
+            DashboardCommand.AnyLocalUser, RetentionLoss, DiscardUndelivered,
             Certificate, Key, NoTls, Origins, Limit, NoPublisher, NoPublisherHeader, Standby, ReplaceState,
             NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, .. HostOptions.OfClient,
             new Subcommand("password", "Read a password from standard input, and print its hash for the users file.", HashAsync)
@@ -172,6 +177,7 @@ internal static class GatewayCommand
             HasPublisherHeader = !session.Get(NoPublisherHeader),
             AllowsAnyLocalUser = session.Get(DashboardCommand.AnyLocalUser),
             AllowsRetentionLoss = session.Get(RetentionLoss),
+            DiscardsUndelivered = session.Get(DiscardUndelivered),
             AllowsPlaintext = session.Get(NoTls),
             Collector = HostOptions.CollectorOf(session),
             Log = new StreamWriter(StandardOutput.Open(), bufferSize: 32 * 1024),

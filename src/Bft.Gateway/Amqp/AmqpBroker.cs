@@ -78,6 +78,7 @@ internal sealed class AmqpBroker
                 Start(feed.RunAsync);
                 Start(feed.FindEndAsync);
                 Start(feed.Fetcher.RunAsync);
+                Start(feed.RetryUndeliveredAsync);
             }
 
             Start(TickAsync);

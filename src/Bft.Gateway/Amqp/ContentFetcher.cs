@@ -19,6 +19,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
 
     /// <summary>One fetch begins no further large body after so many bytes. The other queues then ask again.</summary>
     private const int LargeBytesPerFetch = 16 * 1024 * 1024;
+    private const int KeyRetryMs = 5000;
     private static readonly TimeSpan RetentionInterval = TimeSpan.FromSeconds(5);
 
     private readonly HashSet<MessageQueue> _fetching = []; // bound: Workers times QueuesPerFetch
@@ -124,9 +125,21 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
         {
             manifests.Add(entry);
         }
+        else if (entry.Error is null)
+        {
+            Attach(mapping.ToContent(entry), wanted[entry.Position]);
+        }
         else
         {
-            Attach(entry.Error is null ? mapping.ToContent(entry) : null, wanted[entry.Position]);
+            // G11: the message opened when it was routed, so this host lacks a key, and its queues wait for that.
+            hub.Monitoring.OnUndecryptable(feed.Topic);
+            using (hub.StateLock.Enter())
+            {
+                foreach ((MessageQueue queue, _) in wanted[entry.Position])
+                {
+                    queue.NextFetchAt = Host.Now + KeyRetryMs;
+                }
+            }
         }
     }
 

@@ -13,6 +13,7 @@ internal sealed class HostFeed : IHostEvents
     private const int EffortPerLock = 2 * QueueScheduler.EffortPerPump;
     private const int TickMs = 1000;
     private const int StartPollMs = 20;
+    private const string KeyTooLong = "its exchange or routing key is too long";
 
     private readonly Hub _hub;
     private readonly MessageMapping _mapping;
@@ -168,6 +169,19 @@ internal sealed class HostFeed : IHostEvents
         }
     }
 
+    /// <summary>G11: routes the messages that earlier runs could not. The caller must not hold the lock.</summary>
+    public async Task RetryUndeliveredAsync(CancellationToken cancellationToken)
+    {
+        await _hub.StateLock.WaitUntilAsync(Progress, () => _reader is not null && !Host.IsRecovering, cancellationToken);
+        await _hub.Undelivered.RetryAsync(Topic, recipient => recipient is UndeliveredMessages.VirtualHost, Offer, cancellationToken);
+
+        void Offer(string _, Entry entry)
+        {
+            Route(entry);
+            Host.Pump();
+        }
+    }
+
     private void Work()
     {
         OpenReader();
@@ -252,10 +266,14 @@ internal sealed class HostFeed : IHostEvents
     private void Route(Entry entry)
     {
         KnownStream stream = Host.Streams.OnMoved(entry.Position.Stream);
-        stream.Counter = entry.Counter;
+        stream.Counter = Math.Max(stream.Counter, entry.Counter);
         if (entry.Large is { } piece)
         {
             RouteLarge(entry, stream, piece);
+        }
+        else if (entry.IsPart)
+        {
+            Keep(entry, "it is both large and encrypted");
         }
         else if (!entry.IsInternal)
         {
@@ -266,6 +284,7 @@ internal sealed class HostFeed : IHostEvents
     /// <summary>A queue gets only the manifest, and fetches the parts when a consumer is ready for them.</summary>
     private void RouteLarge(Entry entry, KnownStream stream, LargePiece piece)
     {
+        const string TooLarge = "it exceeds --limit message-bytes";
         QueuedMessage position = new(stream, entry.Position.Sequence.Value, entry.Position.Index);
         if (piece.Part is { } part)
         {
@@ -273,37 +292,45 @@ internal sealed class HostFeed : IHostEvents
             {
                 Host.LargeBodies.OnPart(entry.Publisher, piece.Transfer, part, (int)piece.Bytes, position);
             }
+            else
+            {
+                Keep(entry, TooLarge);
+            }
 
             return;
         }
 
-        Entry whole = entry.WithBody(default);
-        long? length = piece.Bytes <= _mapping.BodyBytesMax ? piece.Bytes : null;
-        if (Host.LargeBodies.TryComplete(entry.Publisher, piece.Transfer, length, position))
+        Entry whole = piece.Manifest is null ? entry : entry.WithBody(default);
+        long? length = piece.Manifest is not null && piece.Bytes <= _mapping.BodyBytesMax ? piece.Bytes : null;
+        bool isCarried = _mapping.ToContent(whole) is not null;
+        if (Host.LargeBodies.TryComplete(entry.Publisher, piece.Transfer, isCarried ? length : null, position, out IList<QueuedMessage> parts))
         {
             RouteWhole(whole, stream, (int)piece.Bytes);
+            return;
         }
-        else if (_mapping.ToContent(whole) is not { } content || Host.Reaches(content))
+
+        foreach (QueuedMessage earlier in parts.Where(one => !one.Stream.IsPurged))
         {
-            _hub.Monitoring.OnDropped(
-                Topic,
-                $"No queue gets {entry.Position}, because {(length is null ? "it exceeds --limit message-bytes" : "parts of it are missing")}.");
-            NoteOutcome(whole, Routing.Rejected);
+            _hub.Undelivered.Keep(UndeliveredMessages.VirtualHost, Topic, earlier.Position, earlier.Stream.Counter);
         }
+
+        Keep(whole, !isCarried ? KeyTooLong : length is null ? TooLarge : "parts of it are missing");
+        NoteOutcome(whole, Routing.Rejected);
     }
 
     private void RouteWhole(Entry entry, KnownStream stream, int missingBodyBytes)
     {
-        if (_mapping.ToContent(entry) is not { } content)
+        Content? content = _mapping.ToContent(entry);
+        if (entry.IsHidden(_hub.Time))
         {
-            _hub.Monitoring.OnDropped(Topic, $"AMQP cannot carry {entry.Position}, whose exchange or routing key is too long.");
-        }
-        else if (entry.Error is not null || entry.IsHidden(_hub.Time))
-        {
-            if (Host.Reaches(content))
+            if (content is not null && Host.Reaches(content))
             {
-                _hub.Monitoring.OnDropped(Topic, $"No queue gets {entry.Position} ({entry.Error ?? "Expired"}).");
+                _hub.Monitoring.OnDropped(Topic, $"No queue gets {entry.Position} (Expired).");
             }
+        }
+        else if (entry.Error is not null || content is null)
+        {
+            Keep(entry, entry.Error ?? KeyTooLong);
         }
         else
         {
@@ -311,6 +338,9 @@ internal sealed class HostFeed : IHostEvents
             Enqueue(entry, stream, content);
         }
     }
+
+    /// <summary>G11: the headers that route a message may be encrypted, so it is kept even if no binding seems to match.</summary>
+    private void Keep(Entry entry, string reason) => _hub.Undelivered.Keep(UndeliveredMessages.VirtualHost, entry, reason);
 
     private void Enqueue(Entry entry, KnownStream stream, Content content)
     {

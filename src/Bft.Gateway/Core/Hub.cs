@@ -41,6 +41,7 @@ internal sealed class Hub : IDisposable
         (Topics, Retained, Writer) = (new TopicSet(this), new RetainedStore(this), new TopicWriter(this, Publishers));
         Readiness = new Readiness(this);
         Holds = new TopicHolds(this);
+        Undelivered = new UndeliveredMessages(this);
     }
 
     public BftClient Client => Bus.Client;
@@ -80,6 +81,8 @@ internal sealed class Hub : IDisposable
     public TopicWriter Writer { get; }
 
     public TopicHolds Holds { get; }
+
+    public UndeliveredMessages Undelivered { get; }
 
     public RecentMessages.Budget RecentBudget { get; } = new();
 

@@ -121,6 +121,11 @@ internal sealed class TopicHolds(Hub hub)
                 continue;
             }
 
+            if (hub.Undelivered.HasOverflown(feed.Topic))
+            {
+                continue;
+            }
+
             TopicNeeds needs = all[feed.Topic] = new TopicNeeds(feed.Head);
             foreach (Cursor reader in feed.ReaderPositions)
             {
@@ -128,6 +133,7 @@ internal sealed class TopicHolds(Hub hub)
             }
 
             OnAsked(needs);
+            hub.Undelivered.AddNeeds(needs);
         }
 
         if (state.Role.BeforeSnapshot is { } replaced)

@@ -148,9 +148,20 @@ internal static partial class GatewayLog
     public static partial void StateFromBackup(this ILogger log, string topic);
 
     [LoggerMessage(772, LogLevel.Error,
-        "This host lacks the key of a saved message in topic {Topic}. It is not served, and its sessions wait. "
+        "This host lacks the key of a saved message in topic {Topic}. It is not served, and its sessions and queues wait. "
         + "Copy the folder encryption-keys from the gateway that has saved it, and restart.")]
     public static partial void SavedUndecryptable(this ILogger log, string topic);
+
+    [LoggerMessage(773, LogLevel.Warning,
+        "The message {Position} of topic {Topic} cannot be passed on to {Recipient} ({Reason}). The gateway keeps it, and tries "
+        + "again at each start. Copy a missing key to encryption-keys, raise --limit message-bytes for AMQP, or give such "
+        + "messages up with --discard-undelivered.")]
+    public static partial void Undelivered(this ILogger log, string position, string topic, string recipient, string reason);
+
+    [LoggerMessage(774, LogLevel.Error,
+        "Too many messages of topic {Topic} cannot be passed on, so further ones are not tried again. A topic with --until-done "
+        + "keeps all its messages from here on, until the gateway has started with --discard-undelivered.")]
+    public static partial void TooManyUndelivered(this ILogger log, string topic);
 
     [LoggerMessage(742, LogLevel.Information,
         "Virtual host {Host} has {Queues} queues with {Messages} messages.")]

@@ -152,6 +152,9 @@ internal sealed class Monitoring : IDisposable
 
     public void OnUndecryptable(Topic topic) => Within(_losses)?.SavedUndecryptable(topic.Name);
 
+    public void OnUndelivered(Topic topic, MessagePosition position, string recipient, string reason) =>
+        Within(_losses)?.Undelivered($"{position}", topic.Name, recipient, reason);
+
     public void OnSessionLost(string client) => Within(_gaps)?.SessionLost(client);
 
     public void OnSessionRevoked(string client) => Within(_gaps)?.SessionRevoked(client);

@@ -48,9 +48,10 @@ internal sealed class LargeBodies(VirtualHost host)
         }
     }
 
-    /// <summary>Ends an open body. Returns false, and forgets it, unless its parts make up the length.</summary>
-    public bool TryComplete(PublicKey publisher, string transfer, long? length, QueuedMessage manifest)
+    /// <summary>Ends an open body. Unless its parts make up the length, it gives them back and returns false.</summary>
+    public bool TryComplete(PublicKey publisher, string transfer, long? length, QueuedMessage manifest, out IList<QueuedMessage> parts)
     {
+        parts = [];
         if (_open.GetValueOrDefault(publisher) is not { } bodies || !bodies.Remove(transfer, out Body? body))
         {
             return length == 0;
@@ -58,6 +59,7 @@ internal sealed class LargeBodies(VirtualHost host)
 
         if (body.Bytes != length || body.Parts.Keys[^1] != body.Parts.Count - 1)
         {
+            parts = body.Parts.Values;
             body.Delete();
             return false;
         }

@@ -60,6 +60,9 @@ internal sealed class MessageQueue : Declaration
     /// <summary>When its timer fires, or 0.</summary>
     public long DueAt { get; set; }
 
+    /// <summary>Before this time it asks for no contents, because the last fetch could not open one.</summary>
+    public long NextFetchAt { get; set; }
+
     public int Bytes => 1536 + (2 * Name.Length) + Settings.Arguments.Bytes.Length;
 
     /// <summary>How many messages wait once the first is taken. The expired ones right behind it go with it.</summary>
@@ -237,9 +240,7 @@ internal sealed class MessageQueue : Declaration
         return missing;
     }
 
-    /// <summary>
-    /// Takes what a fetch has found. Null means that the message can no longer be read, as when its key is gone.
-    /// </summary>
+    /// <summary>Takes what a fetch has found. Null means that its sender has signed no valid content.</summary>
     public void OnFetched(QueuedMessage message, Content? content)
     {
         if (message is not { Content: null, State: not MessageState.Gone })
@@ -250,7 +251,7 @@ internal sealed class MessageQueue : Declaration
         if (content is null)
         {
             message.Page.Store.SetState(message, MessageState.Gone);
-            _host.Events.OnDropped(this, 1, "the gateway can no longer decrypt it, or its parts do not match their hashes");
+            _host.Events.OnDropped(this, 1, "its parts do not match their hashes");
         }
         else
         {
@@ -296,7 +297,7 @@ internal sealed class MessageQueue : Declaration
     public void OnTimer()
     {
         _host.Schedule(this);
-        if (Consumers.All.Count == 0)
+        if (Consumers.All.Count == 0 && !IsDeleted)
         {
             _expiry?.OnTimer();
         }

@@ -1,4 +1,5 @@
 using System.Text;
+using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
@@ -97,6 +98,27 @@ internal sealed class Broker
                 }
             }
         }
+    }
+
+    /// <summary>G11: offers the queues the messages that earlier runs could not pass on.</summary>
+    public async Task RetryUndeliveredAsync()
+    {
+        try
+        {
+            foreach (Topic topic in Hub.StateLock.Locked(Hub.Undelivered.Topics.ToArray))
+            {
+                await Hub.Undelivered.RetryAsync(
+                    topic, recipient => recipient is not UndeliveredMessages.VirtualHost, Offer, Hub.Stopping);
+            }
+        }
+        catch (OperationCanceledException) when (Hub.Stopping.IsCancellationRequested)
+        {
+            // The next run tries the rest.
+        }
+
+        void Offer(string key, Entry entry) => (key.Split('/', 2) is [MqttSession.Kind, var clientId]
+            ? _sessions.GetValueOrDefault(clientId)?.Queue
+            : _subscriptions.Groups.FirstOrDefault(group => group.Queue.Key == key)?.Queue)?.OfferAgain(entry);
     }
 
     /// <summary>The caller must hold the state's lock.</summary>

@@ -111,6 +111,25 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         wake();
     }
 
+    /// <summary>G11: takes a message that an earlier run could not pass on. Without room, it waits for the next run.</summary>
+    public void OfferAgain(Entry entry)
+    {
+        if (!MayHold(entry.Topic) || router.Select(this, entry, backlog: null) is not { } outgoing)
+        {
+            return;
+        }
+
+        if (_bytes < Allowance)
+        {
+            Add(outgoing);
+            wake();
+        }
+        else
+        {
+            router.Hub.Undelivered.Keep(key, entry, "its queue is full");
+        }
+    }
+
     public Backlog FallBehind(TopicFeed feed, Cursor position) =>
         (_backlogs ??= [])[feed.Topic] = new Backlog(this, feed, position);
 
@@ -274,6 +293,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
             wake();
         }
 
+        router.Hub.Undelivered.OnEnded(old.Key, successor: key);
         if (old.HasGap)
         {
             OnGap();
@@ -292,6 +312,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
 
         _waiting.Clear();
         (_backlogs, _returned, _bytes) = (null, null, 0);
+        router.Hub.Undelivered.OnEnded(key);
         if (IsSaved && HasGap)
         {
             State.Put(GapKind, key, null);

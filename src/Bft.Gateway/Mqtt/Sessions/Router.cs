@@ -69,8 +69,8 @@ internal sealed class Router(Hub hub)
         }
     }
 
-    /// <summary>Returns what a queue gets of a message from its backlog, if anything.</summary>
-    public Outgoing? Select(DeliveryQueue queue, Entry entry, Backlog backlog)
+    /// <summary>Returns what a queue gets of a message that is read again, if anything.</summary>
+    public Outgoing? Select(DeliveryQueue queue, Entry entry, Backlog? backlog)
     {
         Match(entry);
         return Choose(queue, entry, backlog);
@@ -87,8 +87,8 @@ internal sealed class Router(Hub hub)
     {
         _matched.Clear();
 
-        // A message that has expired is matched too, so that the log can name who missed it.
-        if (entry.Name is { } name)
+        // A message that has expired is matched too, so that the log can name who missed it. So is one that cannot be read.
+        if ((entry.Error is null && !entry.IsPart ? entry.Name : hub.Names.NameOf(entry.Topic, entry.Message.Subject)) is { } name)
         {
             _filters.Match(name, _matched);
         }
@@ -113,7 +113,17 @@ internal sealed class Router(Hub hub)
             }
         }
 
-        return outgoing;
+        if (entry.Name is not null)
+        {
+            return outgoing;
+        }
+
+        if (outgoing is not null && queue.IsSaved)
+        {
+            hub.Undelivered.Keep(queue.Key, entry, entry.Error ?? "TooLarge");
+        }
+
+        return null;
     }
 
     private bool IsOwn(DeliveryQueue queue, Entry entry) =>
