@@ -5,7 +5,7 @@ public sealed class Brokers : IAsyncLifetime
 {
     public const string Collection = "Brokers";
 
-    private readonly Lazy<Task<RabbitServer>> _rabbit = new(() => Task.Run(RabbitServer.StartAsync));
+    private readonly Lazy<Task<RabbitServer>> _rabbit = new(() => Task.Run(() => RabbitServer.StartAsync()));
     private readonly Lazy<Task<GatewayServer>> _gateway = new(() => Task.Run(() => GatewayServer.StartAsync()));
 
     public Task<RabbitServer> RabbitAsync() => _rabbit.Value;

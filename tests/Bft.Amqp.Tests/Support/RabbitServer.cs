@@ -43,12 +43,12 @@ public sealed class RabbitServer : IBroker, IAsyncDisposable
     private static RabbitInstallation Installed => RabbitInstallation.Found
         ?? throw new InvalidOperationException($"{Needed} is not installed. {RabbitInstallation.Advice}");
 
-    public static async Task<RabbitServer> StartAsync()
+    public static async Task<RabbitServer> StartAsync(params string[] plugins)
     {
         RabbitServer server = new();
         try
         {
-            await server.LaunchAsync();
+            await server.LaunchAsync(plugins);
             return server;
         }
         catch
@@ -84,9 +84,9 @@ public sealed class RabbitServer : IBroker, IAsyncDisposable
         Directory.Delete(_root, recursive: true);
     }
 
-    private async Task LaunchAsync()
+    private async Task LaunchAsync(string[] plugins)
     {
-        await File.WriteAllTextAsync(Path.Combine(_root, "enabled_plugins"), "[].\n");
+        await File.WriteAllTextAsync(Path.Combine(_root, "enabled_plugins"), $"[{string.Join(", ", plugins)}].\n");
         await File.WriteAllTextAsync(Path.Combine(_root, "rabbitmq.conf"), """
             log.console = true
             log.console.level = critical

@@ -11,6 +11,21 @@ namespace Bft.Gateway.Tests.Amqp;
 public sealed class MessageTests(GatewayCluster cluster)
 {
     [Fact]
+    public async Task The_exchange_of_one_queue_keeps_the_routing_key_and_exists_only_with_that_queue()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());
+        using RawAmqp client = await gateway.OpenAmqpAsync();
+        await client.DeclareAsync("resize");
+
+        await client.ConfirmAsync(Publish("amq.queue.resize", "image.png", "cat"));
+
+        await client.ConsumeAsync("resize");
+        Assert.Equal("image.png", (await client.NextAsync()).Arguments["routing-key"]);
+        await client.SendAsync(1, Publish("amq.queue.missing", "image.png", "cat"));
+        Assert.Equal(404, await client.CloseCodeAsync(1));
+    }
+
+    [Fact]
     public async Task Messages_cross_between_AMQP_and_the_library_MQTT_and_HTTP()
     {
         await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());

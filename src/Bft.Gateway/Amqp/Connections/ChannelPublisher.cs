@@ -161,7 +161,8 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
         }
 
         Topology topology = client.Host.Topology;
-        if ((topology.FindExchange(exchange) ?? throw topology.NotFound("exchange", exchange)).Settings.IsInternal)
+        if (topology.FindQueueBehind(exchange) is null
+            && (topology.FindExchange(exchange) ?? throw topology.NotFound("exchange", exchange)).Settings.IsInternal)
         {
             throw new AmqpException(
                 ReplyCode.AccessRefused, $"cannot publish to internal {topology.Describe("exchange", exchange)}");

@@ -8,6 +8,8 @@ internal sealed class Topology
     public const string TopicExchange = "amq.topic";
     public const string ReplyQueue = "amq.rabbitmq.reply-to";
 
+    private const string QueueExchangePrefix = "amq.queue.";
+
     private readonly VirtualHost _host;
     private readonly Dictionary<string, Exchange> _exchanges = new(StringComparer.Ordinal); // bound: the limit on declarations
     private readonly Dictionary<string, MessageQueue> _queues = new(StringComparer.Ordinal); // bound: the limit on declarations
@@ -52,6 +54,11 @@ internal sealed class Topology
     public Exchange? FindExchange(string name) => _exchanges.GetValueOrDefault(name);
 
     public MessageQueue? FindQueue(string name) => _queues.GetValueOrDefault(name);
+
+    /// <summary>Returns the one queue to which the exchange amq.queue.NAME leads, whatever the routing key is.</summary>
+    /// <remarks>A shovel moves a queue's messages through it, so they keep the keys by which their dead letters are routed.</remarks>
+    public MessageQueue? FindQueueBehind(string exchange) =>
+        exchange.StartsWith(QueueExchangePrefix, StringComparison.Ordinal) ? FindQueue(exchange[QueueExchangePrefix.Length..]) : null;
 
     public void Add(Exchange exchange, bool isRestored = false)
     {

@@ -201,6 +201,12 @@ internal sealed class VirtualHost
     private bool FindTargets(Content content)
     {
         _targets.Clear();
+        if (Topology.FindQueueBehind(content.Exchange) is { } queue)
+        {
+            _targets.Add(queue);
+            return true;
+        }
+
         return Topology.FindExchange(content.Exchange) is { Settings.IsInternal: false } exchange && Topology.Route(exchange, content, _targets);
     }
 
@@ -242,7 +248,11 @@ internal sealed class VirtualHost
 
     public void RequestContents(MessageQueue queue)
     {
-        if (Starving.TryAdd(queue, true))
+        if (queue.NextFetchAt != 0 && queue.NextFetchAt > Now)
+        {
+            SetTimer(queue, queue.NextFetchAt);
+        }
+        else if (Starving.TryAdd(queue, true))
         {
             Events.OnStarving();
         }
