@@ -22,6 +22,12 @@ internal static class GatewayState
     /// <param name="matched">The policy that the entries give it.</param>
     public static TopicPolicy? PolicyOf(ClusterFile cluster, Topic topic, TopicPolicy? matched)
     {
+#if PLANTED
+        if (Planted.Is("state-open-to-all"))
+        {
+            return cluster.PolicyFor(new Topic("any"));
+        }
+#endif
         string name = topic.Name[BuiltInTopics.Gateway.Length..];
         if (cluster.ClientWithName(name) is not { } client)
         {

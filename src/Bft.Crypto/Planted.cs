@@ -155,6 +155,7 @@ public static class Planted
         new("letter-open-to-its-topic", "a witness serves a dead letter to a client that may not read its job"),
         new("letter-withheld-on-one-word", "a receiver passes over a dead letter that one witness withholds"),
         new("copies-open-to-members", "a witness serves parked copies to a client that may not read their originals"),
+        new("state-open-to-all", "a gateway's state falls under the entry for all topics"),
         new("retention-ignores-consumers", "retention deletes what a consumer needs"),
         new("cut-misses-new-consumer", "a witness deletes what it had chosen before it learned of a consumer"),
         new("purge-on-one-word", "a party believes the purge that one witness names"),

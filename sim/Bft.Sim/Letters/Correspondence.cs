@@ -12,7 +12,8 @@ namespace Bft.Sim;
 /// <remarks>
 /// A worker sends more mail than a mailbox takes, and writes the dead letters of private and of open jobs. The recipient stays
 /// away at first, and then reports some of its mail, as does an outsider without any right to. Both follow the dead letters.
-/// One correct witness does not know yet that the recipient may read the private jobs.
+/// One correct witness does not know yet that the recipient may read the private jobs. The worker also has a gateway's state,
+/// which the outsider asks for (G8).
 /// </remarks>
 internal sealed class Correspondence
 {
@@ -33,6 +34,7 @@ internal sealed class Correspondence
     private readonly Branch _expiring;
     private readonly Branch _letters;
     private readonly Branch _parked;
+    private readonly Branch _state;
     private readonly KeptMail _mail;
     private readonly PrivateCopies _copies;
 
@@ -59,6 +61,7 @@ internal sealed class Correspondence
         _expiring = _worker.Begin(inbox);
         _letters = _worker.Begin(Letters);
         _parked = _outsider.Begin(new Topic(BuiltInTopics.ParkedOf(Payroll.Name, NameOf(_outsider))));
+        _state = _worker.Begin(new Topic($"{BuiltInTopics.Gateway}{NameOf(_worker)}"));
         _mail = new KeptMail(_worker, _lasting, _expiring, _letters);
         _copies = new PrivateCopies(insider, outsider);
         Cluster.Checks.AddRange([_mail, _copies]);
@@ -110,6 +113,7 @@ internal sealed class Correspondence
     {
         _worker.Publish(_worker.Begin(Payroll), new Message("job"u8.ToArray()));
         _copies.Private.Add(_outsider.Publish(_parked, new Message("copy"u8.ToArray())).Reference.Slot);
+        _copies.Private.Add(_worker.Publish(_state, new Message("session"u8.ToArray())).Reference.Slot);
         for (int i = 0; i < 30; i++)
         {
             _worker.Publish(_lasting, new Message(new byte[300]));
@@ -144,6 +148,7 @@ internal sealed class Correspondence
         _outsider.Ask(witness, ChannelKind.Listing, ReportOf(_lasting.Batches.Count));
         _outsider.Ask(witness, ChannelKind.Bodies, new StartFrame(_parked.Header.Topic, StartPosition.Earliest, [], WithBodies: true));
         _outsider.Ask(witness, ChannelKind.Fetch, new FetchFrame(_letters.Header.Id, Sequence.Zero, _letters.End, WithBodies: true));
+        _outsider.Ask(witness, ChannelKind.Fetch, new FetchFrame(_state.Header.Id, Sequence.Zero, _state.End, WithBodies: true));
     }
 
     private void Report()

@@ -13,7 +13,7 @@ internal sealed class PrivateCopies(LetterReader insider, LetterReader outsider)
     /// <summary>The slots of all dead letters.</summary>
     public HashSet<Slot> Letters { get; } = [];
 
-    /// <summary>The slots of the dead letters and parked copies of private jobs.</summary>
+    /// <summary>The slots of the dead letters and parked copies of private jobs, and of a gateway's state (G8).</summary>
     public HashSet<Slot> Private { get; } = [];
 
     public override bool IsSettled => insider.Read.IsSupersetOf(Letters)
@@ -24,7 +24,7 @@ internal sealed class PrivateCopies(LetterReader insider, LetterReader outsider)
         if (frame is BodyFrame { Body.IsEmpty: false } body && Private.Contains(body.Slot) && Facts.IsWitness(from) && Facts.IsCorrect(from)
             && Facts.IdentityOf(to) == outsider.Identity)
         {
-            Fail($"{NameOf(from)} showed {NameOf(to)} the copy of a job that it may not read (M3).", from, to);
+            Fail($"{NameOf(from)} showed {NameOf(to)} the copy of a message that it may not read (M3, G8).", from, to);
         }
     }
 
