@@ -118,6 +118,19 @@ public sealed partial class ClusterFile
     internal string? SenderOf(StreamHeader stream) => Directory.OrganisationOf(stream.Publisher)
         ?? (Directory.Organisations.Count == 1 || NameOf(stream.Publisher) is not null ? Directory.OwnerOf(stream.Topic)?.Name : null);
 
+    /// <summary>O11: tells whether an orderer works for an owner. Returns null if its organisation has not decided.</summary>
+    internal bool? OrdersFor(PublicKey orderer, string owner)
+    {
+        if (Directory.OrganisationOf(orderer) is not { } home)
+        {
+            // A client of cluster.yaml costs no organisation anything, and has no admin to ask.
+            return Directory.Organisations.Count == 1 || Clients.Any(client => client.Key == orderer) ? true : null;
+        }
+
+        DirectoryEntry? decision = Directory.EntriesOf(home)?.Find(EntryKind.Acceptance, OwnerAcceptance.NameOf(owner, home));
+        return home == owner ? true : (decision as OwnerAcceptance)?.IsAccepted;
+    }
+
     /// <summary>U2: tells whether a key may say how far a consumer is done.</summary>
     internal bool ActsFor(string consumer, PublicKey key) => ClientsOf(consumer) is { } names && new ClientSet(this, names).Contains(key);
 

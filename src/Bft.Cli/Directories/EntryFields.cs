@@ -43,6 +43,10 @@ internal static class EntryFields
                 fields.WriteString("order", order.OrderId.ToString());
                 fields.WriteStrings("orderers", order.Orderers.Select(key => key.ToString()));
                 break;
+            case OwnerAcceptance acceptance:
+                fields.WriteString("owner", acceptance.Owner);
+                fields.WriteBoolean("accepted", acceptance.IsAccepted);
+                break;
             case TopicPromise promise:
                 fields.WriteNumberOrNull("appendOnlySeconds", (long?)promise.Promise.Age?.TotalSeconds);
                 break;

@@ -20,6 +20,12 @@ internal static class OrderCommand
         Arity = ArgumentArity.ZeroOrOne,
     };
 
+    private static readonly Argument<string[]> Owners = new("ORGANISATION")
+    {
+        Description = "The organisations that own the topics.",
+        Arity = ArgumentArity.OneOrMore,
+    };
+
     private static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Approve without asking." };
 
     public static Command Create()
@@ -27,6 +33,26 @@ internal static class OrderCommand
         Command command = new("order", "Run an orderer, which gives a topic one order for all readers, or show and replace orderers.")
         {
             OrdererProcess.CreateCommand(),
+            new Subcommand("accept", "Let your organisation's orderers order the topics of other organisations.", Deciding(isAccepted: true))
+            {
+                Takes = [Owners, .. DirectoryRun.ToChange],
+                Examples = """
+                    Examples:
+                      bft order accept acme globex
+
+                    This holds for all their topics that name your orderers. Your orderers' records count towards your own rates.
+                    """,
+            },
+            new Subcommand("refuse", "Stop your organisation's orderers in all topics of other organisations.", Deciding(isAccepted: false))
+            {
+                Takes = [Owners, .. DirectoryRun.ToChange],
+                Examples = """
+                    Examples:
+                      bft order refuse globex
+
+                    An order that loses its quorum waits. The orderers keep their votes, and go on after `bft order accept`.
+                    """,
+            },
             new Subcommand("status", "Show a topic's orderers, their leader, and how many batches wait for a position.", ShowAsync)
             {
                 Takes = [Shown, .. DirectoryRun.ToRead],
@@ -58,6 +84,7 @@ internal static class OrderCommand
             Examples:
               bft client add orderer                      each organisation adds a client for its orderer
               bft order run --identity orderer            and runs it
+              bft order accept acme                       and lets it work for the owner, acme
               bft topic add bids --ordered                the owner makes a topic ordered
               bft subscribe bids --ordered                every reader gets the same order
 
@@ -72,6 +99,15 @@ internal static class OrderCommand
     public static string NamesOf(ClusterFile cluster, IEnumerable<PublicKey> keys) => string.Join(", ", keys.Select(cluster.LabelOf));
 
     private static Connection Open(Session session) => DirectoryRun.Open(session, prefersAdmin: false);
+
+    private static Func<Session, Task> Deciding(bool isAccepted) => DirectoryRun.Changing((session, edit) =>
+    {
+        Action<string> decide = isAccepted ? edit.AcceptOrdersOf : edit.RefuseOrdersOf;
+        foreach (string owner in session.Get(Owners))
+        {
+            decide(owner);
+        }
+    });
 
     private static Task<OrderStatus> StatusOfAsync(Session session, Connection connection, string topic)
     {
@@ -123,6 +159,11 @@ internal static class OrderCommand
                 fields.WriteString("lastRecord", orderer.LastRecord?.UtcDateTime.ToString("O", null));
                 fields.WriteBoolean("approved", orderer.HasApproved);
             });
+            fields.WriteObjects("absentOrderers", status.AbsentOrderers, absent =>
+            {
+                fields.WriteString("name", cluster.LabelOf(absent.Key));
+                fields.WriteString("reason", absent.Value);
+            });
             fields.WriteStrings("nextOrderers", status.NextOrderers.Select(cluster.LabelOf));
             fields.WriteStrings("successors", status.Successors.Select(cluster.LabelOf));
             fields.WriteStrings("formerOrderers", status.FormerOrderers.Select(cluster.LabelOf));
@@ -141,6 +182,11 @@ internal static class OrderCommand
         }
 
         table.Show(session, "");
+        foreach (string absence in status.AbsentOrderers.Values.Where(one => status.WhyStalled?.Contains(one, StringComparison.Ordinal) != true))
+        {
+            session.Answer(absence);
+        }
+
         if (ReplacementOf(cluster, topic, status) is { } replacement)
         {
             session.Answer(replacement);
@@ -196,6 +242,11 @@ internal static class OrderCommand
         CommandException.ThrowIf(
             status.Orderers.All(one => one.Key != connection.Client.Identity),
             $"{connection.IdentityName} does not order '{topic}'. Pass the key of one of these as --identity: {present}.", ExitCode.Invalid);
+        foreach (string absence in status.NextOrderers.Select(status.AbsentOrderers.GetValueOrDefault).OfType<string>())
+        {
+            Session.Warn($"warning: {absence}");
+        }
+
         CommandException.ThrowIf(
             !session.Get(Yes) && !await Question.AskAsync(session, $"'{topic}' is ordered by {present}. Hand it over to {next}?"),
             "nothing was approved. Answer yes, or pass --yes.");

@@ -24,7 +24,7 @@ internal static class OrdererProcess
             + "pauses save disk space at the witnesses. Default: 100ms.",
     };
 
-    public static Command CreateCommand() => new Subcommand("run", "Order every topic that names this identity as an orderer.", RunAsync)
+    public static Command CreateCommand() => new Subcommand("run", "Order the topics that name this identity as an orderer.", RunAsync)
     {
         Takes =
         [
@@ -37,7 +37,8 @@ internal static class OrdererProcess
               bft order run --identity /etc/bft/orderer/identity.key --data /var/lib/bft-orderer --metrics 127.0.0.1:9465
 
             The orderer finds its topics in the directory, and needs no port. It keeps its votes beside its key, or in --data.
-            Never restore that folder from a backup, and never run one key twice.
+            Never restore that folder from a backup, and never run one key twice. It works for its own organisation, and for
+            those that its admin names with `bft order accept`.
             """,
     };
 

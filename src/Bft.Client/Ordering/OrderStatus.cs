@@ -83,6 +83,9 @@ public sealed class OrderStatus
     /// <summary>Sentences that say why the order makes no progress, or null if it does or has nothing to do.</summary>
     public string? WhyStalled { get; internal init; }
 
+    /// <summary>The present and next orderers that take no part even if they run, each with sentences that say why.</summary>
+    public IReadOnlyDictionary<PublicKey, string> AbsentOrderers { get; internal init; } = new Dictionary<PublicKey, string>();
+
     /// <summary>The orderers that the topic's owner asks for, until they have made their first cut. It is empty otherwise.</summary>
     public IReadOnlyList<PublicKey> NextOrderers { get; internal init; } = [];
 

@@ -98,6 +98,7 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
             .Select(record => record?.Replacements.Count == cuts.Chain.Number ? record.Term : 0).OrderDescending().ElementAt(charter.OneCorrect - 1);
         Replacement? handover = cuts.Top?.Cut.Replacement ?? CommittedHandover(cuts.Chain);
         bool isReplacing = approval is not null || handover is not null;
+        Dictionary<PublicKey, string> absent = FindAbsent(entry, charter.Orderers.Union(entry.Orderers));
         return new OrderStatus
         {
             Id = entry.OrderId,
@@ -109,11 +110,30 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
             Height = cuts.Height,
             OrderedBatches = cuts.End,
             WaitingBatches = waiting,
-            WhyStalled = isStalled ? Explain(orderers, charter.Quorum) : null,
+            WhyStalled = isStalled ? Explain(orderers, charter.Quorum, absent) : null,
+            AbsentOrderers = absent,
             Successors = handover?.Charter.Orderers ?? [],
             NextOrderers = isReplacing ? entry.Orderers : [],
             FormerOrderers = isReplacing ? entry.Former : [.. entry.Former.Except(charter.Orderers)],
         };
+    }
+
+    private Dictionary<PublicKey, string> FindAbsent(TopicOrder entry, IEnumerable<PublicKey> keys)
+    {
+        ClusterFile cluster = client.Cluster;
+        Dictionary<PublicKey, string> absent = [];
+        foreach (PublicKey key in keys)
+        {
+            string? reason = cluster.MayPublish(CutReader.TopicOf(topic), key)
+                ? new OrdererDuty(cluster, key).WhyAbsent(entry, hasBegun: () => _latest.ContainsKey(key))
+                : $"{cluster.LabelOf(key)} takes no part, because its key is retired or has lost its rights.";
+            if (reason is not null)
+            {
+                absent[key] = PlainText.Escape(reason);
+            }
+        }
+
+        return absent;
     }
 
     /// <summary>O9: a handover that an orderer has committed to can become final, whatever the owner asks for meanwhile.</summary>
@@ -122,7 +142,7 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
         .FirstOrDefault(next => chain.ApprovalOf(next.Charter) == next.Approvals.Vote && chain.IsQuorum(next.Approvals));
 
     /// <summary>An orderer that runs during a stall shows that it waits, so the others are down or cut off.</summary>
-    private string Explain(OrdererInfo[] orderers, int quorum)
+    private string Explain(OrdererInfo[] orderers, int quorum, Dictionary<PublicKey, string> absent)
     {
         Topic records = CutReader.TopicOf(topic);
         PublicKey[] barred = [.. orderers.Select(one => one.Key).Where(key => !client.Cluster.MayPublish(records, key))];
@@ -132,10 +152,16 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
                 + $"their rights: {NamesOf(barred)}. Keys that are not retired get them back with `bft topic edit --orderers`.");
         }
 
-        OrdererInfo[] silent = [.. orderers.Where(one => !(DateTimeOffset.UtcNow - one.LastRecord < Silence) || barred.Contains(one.Key)
+        string[] reasons = [.. orderers.Select(one => absent.GetValueOrDefault(one.Key)).OfType<string>()];
+        if (orderers.Length - reasons.Length < quorum)
+        {
+            return $"It needs {quorum} of its {orderers.Length} orderers. {string.Join(' ', reasons)}";
+        }
+
+        OrdererInfo[] silent = [.. orderers.Where(one => !(DateTimeOffset.UtcNow - one.LastRecord < Silence) || absent.ContainsKey(one.Key)
             || _latest.GetValueOrDefault(one.Key) is not { } record
             || (record is { State: OrdererState.Normal, Commit: null } && record.Call <= (record.Opening?.Vote.Term ?? 0)))];
-        string names = NamesOf(silent.Select(one => one.Key).Except(barred));
+        string names = NamesOf(silent.Select(one => one.Key).Except(absent.Keys));
         int active = orderers.Length - silent.Length;
         string reason = active < quorum
             ? $"Only {active} of its {orderers.Length} orderers are at work, and it needs {quorum}. Start `bft order run` for {names}, or read their logs."

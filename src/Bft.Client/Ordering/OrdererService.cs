@@ -49,17 +49,15 @@ public sealed class OrdererFigures
     public TimeSpan Lag { get; internal init; }
 }
 
-/// <summary>Orders every topic that names the client's key as an orderer, as <c>bft order run</c> does.</summary>
+/// <summary>Orders the topics that name the client's key as an orderer, as <c>bft order run</c> does.</summary>
 /// <remarks>
+/// It works for its own organisation, and for those that its admin has accepted (<see cref="DirectoryEdit.AcceptOrdersOf"/>).
 /// It keeps its votes in the client's data directory. Never copy that or restore it from a backup, and never run one key twice.
 /// It reports through the client's notices, as <see cref="OrdererNotice"/>.
 /// </remarks>
 /// <param name="client">The client with the orderer's key.</param>
 public sealed class OrdererService(BftClient client)
 {
-    /// <summary>A topic takes a publisher and two subscriptions at each witness, and those may take two calls each.</summary>
-    private const int CallsPerTopic = 5;
-
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<Digest, OrdererRun> _runs = new();
@@ -145,25 +143,27 @@ public sealed class OrdererService(BftClient client)
 
     private async Task UpdateAsync(string folder)
     {
-        // Any organisation can name this key, so each gets an equal part of its calls. Older orders come first.
         ClusterFile cluster = client.Cluster;
-        int part = Math.Max(1, ((cluster.Edge.PerKeyMax ?? 128) - CallsPerTopic) / CallsPerTopic / Math.Max(1, cluster.Directory.Organisations.Count));
-        TopicOrder[] named = [.. cluster.Directory.Orders.Where(order => order.Keys.Contains(client.Identity))];
-        Dictionary<Digest, TopicOrder> chosen = named.GroupBy(order => cluster.Directory.OwnerOf(order.Genesis.Topic))
-            .SelectMany(orders => orders.OrderBy(order => order.Genesis.Charter.Serial).Take(part)).ToDictionary(order => order.OrderId);
-        foreach (TopicOrder order in named.Where(order => !chosen.ContainsKey(order.OrderId) && !_declined.Contains(order.OrderId)))
+        OrdererDuty duty = new(cluster, client.Identity);
+        Dictionary<Digest, TopicOrder> chosen = [];
+        foreach (TopicOrder order in duty.Named)
         {
-            client.Notify(OrdererNotice.Of(
-                order.Name,
-                $"This orderer leaves the topic out, because it has room for {part} of each organisation. Raise edge.perKeyMax in cluster.yaml."));
+            if (duty.WhyAbsent(order, hasBegun: () => Directory.Exists(VotesOf(order).Path)) is not { } reason)
+            {
+                chosen.Add(order.OrderId, order);
+            }
+            else if (!_declined.Contains(order.OrderId))
+            {
+                client.Notify(OrdererNotice.Of(order.Name, reason));
+            }
         }
 
-        _declined = [.. named.Select(order => order.OrderId).Except(chosen.Keys)];
+        _declined = [.. duty.Named.Select(order => order.OrderId).Except(chosen.Keys)];
         await Task.WhenAll(_tasks.Keys.Except(chosen.Keys).ToArray().Select(StopAsync)).ConfigureAwait(false);
         foreach (TopicOrder order in chosen.Values.Where(order => !_tasks.ContainsKey(order.OrderId)))
         {
             CancellationTokenSource stop = new();
-            VoteFolder votes = new(folder, cluster.Directory.OwnerOf(order.Genesis.Topic)!.Name, order.OrderId);
+            VoteFolder votes = VotesOf(order);
             _tasks[order.OrderId] = (stop, Task.Run(() => OrderAsync(order, votes, stop.Token)));
         }
 
@@ -171,6 +171,8 @@ public sealed class OrdererService(BftClient client)
         {
             run.Use(cluster);
         }
+
+        VoteFolder VotesOf(TopicOrder order) => new(folder, duty.OwnerOf(order), order.OrderId);
     }
 
     private async Task StopAsync(Digest order)

@@ -4,8 +4,7 @@ namespace Bft.Client;
 
 /// <summary>O5: the folder of one order's votes, which lies among those of its owner's other orders.</summary>
 /// <remarks>
-/// Votes stay for ever, because an owner can bring an ended order back. Any organisation can name any orderer, so each
-/// has a limit for all its folders.
+/// Votes stay for ever, because an owner can bring an ended order back. So each owner has a limit for all its folders.
 /// </remarks>
 internal sealed class VoteFolder
 {

@@ -93,6 +93,9 @@ internal static class DirectoryCodec
                 writer.Write(charters.Written);
                 writer.List(order.Former, writer.Key);
                 break;
+            case OwnerAcceptance acceptance:
+                writer.Write(acceptance.IsAccepted);
+                break;
             case TopicPromise promise:
                 writer.Numbers(SecondsOf(promise.Promise.Age));
                 if (BuiltInTopics.OrderedBy(promise.Name) is not null)
@@ -128,6 +131,7 @@ internal static class DirectoryCodec
             EntryKind.Purge => new TopicPurge(name),
             EntryKind.Closing => new TopicClosing(name),
             EntryKind.Confirmation => new Confirmation(name),
+            EntryKind.Acceptance => new OwnerAcceptance(name, reader.Flag()),
             EntryKind.Promise => new TopicPromise(name, new AppendOnlyPromise(version, ReadAge(ref reader)))
             {
                 Order = BuiltInTopics.OrderedBy(name) is null ? default : reader.Digest(),

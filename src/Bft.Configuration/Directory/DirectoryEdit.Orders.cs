@@ -65,10 +65,43 @@ public sealed partial class DirectoryEdit
 
         OrderGenesis genesis = before?.Genesis ?? OrderGenesis.Sign(Cluster.Committee.Cluster, new Topic(topic), charter, Signer!);
         SetOrder(before, new TopicOrder(topic, genesis, charter, former));
+        NoteUnaccepted(keys.Except(before?.Keys ?? []));
         if (keys.Length < 4)
         {
             Note($"'{topic}' has fewer than four orderers, so its readers must trust each of them.");
         }
+    }
+
+    private void NoteUnaccepted(IEnumerable<PublicKey> keys)
+    {
+        string[] others = [.. keys.Where(key => Cluster.OrdersFor(key, Organisation.Name) != true)
+            .Select(Cluster.Directory.OrganisationOf).OfType<string>().Distinct(StringComparer.Ordinal)];
+        if (others is not [])
+        {
+            Note($"The orderers of {string.Join(", ", others)} take part once their admin has run `bft order accept {Organisation.Name}`.");
+        }
+    }
+
+    /// <summary>Lets the organisation's orderers order the topics of another organisation that name them.</summary>
+    /// <remarks>Their records count towards this organisation's rates.</remarks>
+    public void AcceptOrdersOf(string owner) => Decide(owner, isAccepted: true);
+
+    /// <summary>Stops the organisation's orderers in all topics of another organisation. They keep their votes.</summary>
+    public void RefuseOrdersOf(string owner) => Decide(owner, isAccepted: false);
+
+    private void Decide(string owner, bool isAccepted)
+    {
+        Refuse(Cluster.Directory.Ownership.Named(owner) is null
+            ? $"There is no organisation '{owner}'. The cluster has {string.Join(", ", Cluster.Directory.Organisations.Select(one => one.Name))}."
+            : null);
+        if (owner == Organisation.Name)
+        {
+            Refuse(isAccepted ? null : $"The orderers of {owner} always order its own topics. `bft topic edit --orderers` names others.");
+            return;
+        }
+
+        Put(new OwnerAcceptance(OwnerAcceptance.NameOf(owner, Organisation.Name), isAccepted));
+        _replay.Add(later => later.Decide(owner, isAccepted));
     }
 
     /// <summary>Takes away the rights of a topic's former orderers. Call it when the new ones have ordered something.</summary>

@@ -254,6 +254,11 @@ public sealed partial class DirectoryEdit
         Each<DirectoryGroup>(file.Entries, SetGroup);
         Each<DirectoryTopic>(file.Entries, topic => KeepUntilDone(topic.Name, file.Consumers.GetValueOrDefault(topic.Name, [])));
         Each<TopicOrder>(file.Orders, ContinueOrder);
+        foreach ((string owner, bool isAccepted) in file.OrdersFor)
+        {
+            Decide(owner, isAccepted);
+        }
+
         if (moved is not [] && WhyExposed(moved) is { } exposed)
         {
             Refuse($"{exposed} Keep the entry in the file. To open its messages, give it those readers first.");

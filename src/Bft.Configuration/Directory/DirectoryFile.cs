@@ -25,6 +25,9 @@ public sealed class DirectoryFile
     /// <summary>O1: the orders, which apply only where the directory has lost them.</summary>
     internal IReadOnlyList<TopicOrder> Orders { get; private init; } = [];
 
+    /// <summary>O11: the owners that the organisation's orderers work for, or refuse.</summary>
+    internal IReadOnlyList<(string Owner, bool IsAccepted)> OrdersFor { get; private init; } = [];
+
     /// <summary>Reads a file.</summary>
     /// <exception cref="ClusterFileException">The file is missing, unreadable or invalid.</exception>
     public static DirectoryFile Load(string path)
@@ -46,7 +49,8 @@ public sealed class DirectoryFile
         YamlNode root = yaml.Root(text) as YamlMappingNode
             ?? throw new ClusterFileException(
                 name, 0, "the file is empty or is not a YAML mapping. `bft directory show` prints a valid one.");
-        YamlFields fields = yaml.Fields(root, ["organisation", "clients", "topics", "groups", "orders", "retiredKeys"], "a directory file");
+        YamlFields fields = yaml.Fields(
+            root, ["organisation", "clients", "topics", "groups", "orders", "ordersFor", "retiredKeys"], "a directory file");
         EntryReader clients = new(yaml);
         TopicPolicy[] topics = fields["topics"] is { } node
             ? new TopicsReader(yaml, []) { IsOfDirectory = _ => true, AllowsConsumers = true }.Read(node)
@@ -71,8 +75,17 @@ public sealed class DirectoryFile
             {
                 Consumers = topics.ToDictionary(topic => topic.Pattern, topic => topic.UntilDone, StringComparer.Ordinal),
                 Orders = [.. (fields["orders"] is { } orders ? yaml.Pairs(orders, "orders") : []).Select(pair => Order(yaml, pair.Key, pair.Value))],
+                OrdersFor = [.. (fields["ordersFor"] is { } owners ? yaml.Pairs(owners, "ordersFor") : [])
+                    .Select(pair => (yaml.Text(pair.Key), IsAccepted(yaml, pair.Value)))],
             };
     }
+
+    private static bool IsAccepted(StrictYaml yaml, YamlNode value) => yaml.Text(value) switch
+    {
+        "accept" => true,
+        "refuse" => false,
+        _ => throw yaml.Fault(value, "an owner under ordersFor takes accept or refuse."),
+    };
 
     private static TopicOrder Order(StrictYaml yaml, YamlNode name, YamlNode value)
     {

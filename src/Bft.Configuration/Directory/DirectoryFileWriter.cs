@@ -30,6 +30,8 @@ internal static class DirectoryFileWriter
                 $"{Quoted(group.Name)}: {{members: {List(group.Members)}{Field("read", group.Readers.Count == 0 ? null : List(group.Readers))}}}"))
             + OrdersOf(
                 all.OfType<TopicOrder>().Where(order => directory.OrderOf(order.Name) is not null).Concat(directory.RemovedOrders), directory)
+            + Section("ordersFor", all.OfType<OwnerAcceptance>().Where(one => directory.Ownership.Named(one.Owner) is not null)
+                .Select(one => $"{Quoted(one.Owner)}: {(one.IsAccepted ? "accept" : "refuse")}"))
             + Section("retiredKeys",
                 all.OfType<RetiredKey>().Select(retired => $"- {{{KeyFields(retired)}}}").Order(StringComparer.Ordinal));
     }

@@ -16,6 +16,7 @@ internal enum EntryKind : byte
     Order = 9,
     Subjects = 10,
     Confirmation = 11,
+    Acceptance = 12,
 }
 
 /// <summary>Names an entry within its organisation. Of all records with one id, one counts.</summary>

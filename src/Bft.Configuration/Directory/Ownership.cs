@@ -52,7 +52,7 @@ internal sealed class Ownership
 #if PLANTED
         _ when Planted.Is("directory-ignores-ownership") => null,
 #endif
-        EntryKind.Client or EntryKind.RetiredKey =>
+        EntryKind.Client or EntryKind.RetiredKey or EntryKind.Acceptance =>
             DirectoryNames.OrganisationOf(entry.Name) == organisation.Name ? null
             : $"The name '{entry.Name}' does not belong to {organisation.Name}.",
         EntryKind.Confirmation => entry.Name == organisation.Name ? null : $"Only an admin of {entry.Name} can confirm its directory.",
@@ -89,6 +89,8 @@ internal sealed class Ownership
             $"'{entry.Name}' cannot be the name of a group. {DirectoryNames.PartAdvice}",
         TopicPromise when entry.Name.EndsWith('*') || BuiltInTopics.Includes(entry.Name) =>
             $"'{entry.Name}' cannot be append-only. Name a single topic that is not built in.",
+        OwnerAcceptance when entry.Name.Split('@', 2).Any(part => !DirectoryNames.IsPart(part)) =>
+            $"'{entry.Name}' does not name two organisations.",
         TopicOrder order => order.Genesis.Topic.Name == order.Name ? WhyNoOrder(order.Name) : "The order is that of another topic.",
         DirectoryTopic when BuiltInTopics.OrderedBy(entry.Name) is not null =>
             $"'{entry.Name}' takes its rights and retention from the topic that it orders.",

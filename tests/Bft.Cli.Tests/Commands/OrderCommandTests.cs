@@ -24,6 +24,7 @@ public sealed class OrderCommandTests(RunningCluster running) : IClassFixture<Ru
         Assert.Equal(["1:0"], PositionsOf(published));
         Assert.Equal(["1:0"], PositionsOf(read));
         Assert.Equal(2, status.GetProperty("orderedBatches").GetInt32());
+        Assert.Empty(status.GetProperty("absentOrderers").EnumerateArray());
         Assert.Equal(["1:0"], PositionsOf(await Cluster.OkAsync("verify", Cluster["late.receipt"], "--order", order, "--show", "--json")));
         Assert.Equal(["0:0", "1:0"], PositionsOf(await Cluster.OkAsync("verify", Cluster["bids.bft"], "--show", "--json")));
         Assert.Equal(10, (await Cluster.RunAsync("verify", Cluster["bids.bft"], "--order", new string('0', 64))).ExitCode);
@@ -77,6 +78,15 @@ public sealed class OrderCommandTests(RunningCluster running) : IClassFixture<Ru
 
         await Cluster.OkAsync("directory", "apply", file, "--replace-orders");
         Assert.Contains("Orderers: voter@default", (await Cluster.OkAsync("topic", "show", "filed")).Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task O11_an_admin_decides_only_about_other_organisations_that_exist()
+    {
+        await Cluster.OkAsync("order", "accept", "default");
+
+        Assert.Contains("no organisation 'acme'", (await Cluster.RunAsync("order", "accept", "acme")).Error, StringComparison.Ordinal);
+        Assert.Contains("always order its own", (await Cluster.RunAsync("order", "refuse", "default")).Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -11,6 +11,7 @@ namespace Bft.Client.Tests;
 public sealed class OrderTests : DirectoryCluster
 {
     private const string Bids = "acme/bids";
+    private const string Theirs = "globex/bids";
 
     private static readonly SubscriptionOptions InOrder = new() { Ordered = true, UntilEnd = true };
 
@@ -345,6 +346,7 @@ public sealed class OrderTests : DirectoryCluster
     {
         BftClient orderer = await AddAsync("a@acme");
         BftClient[] faulty = [await AddAsync("x@globex"), await AddAsync("y@globex"), await AddAsync("z@globex")];
+        await ChangeAsync(edit => edit.AcceptOrdersOf("globex"));
         await Globex.Directory.RefreshAsync(Token);
         await Globex.Directory.ChangeAsync(
             edit =>
@@ -494,14 +496,8 @@ public sealed class OrderTests : DirectoryCluster
             sparse.SetLength(256L << 20);
         }
 
-        await Globex.Directory.RefreshAsync(Token);
-        await Globex.Directory.ChangeAsync(
-            edit =>
-            {
-                edit.SetTopic(new DirectoryTopic("globex/bids", [], []));
-                edit.SetOrderers("globex/bids", ["a@acme"]);
-            },
-            Token);
+        await ChangeAsync(edit => edit.AcceptOrdersOf("globex"));
+        await OrderForGlobexAsync("a@acme");
 
         await UntilAsync(() => Task.FromResult(NoticesOf<OrdererNotice>(orderer).Any(one => one.Description.Contains("256 MiB", StringComparison.Ordinal))));
         Assert.Equal(new OrderPosition(0), (await PlaceAsync(Listed, "own", 1))[0].Position);
@@ -599,6 +595,85 @@ public sealed class OrderTests : DirectoryCluster
         Assert.Equal(new OrderPosition(2), (await PlaceAsync(Listed, "new", 1))[0].Position);
     }
 
+    [Fact]
+    public async Task O11_an_orderer_works_for_another_owner_from_its_acceptance_to_its_refusal()
+    {
+        await using Running running = await BeginAsync(["a@acme"], runningCount: 0);
+        BftClient orderer = _orderers["a@acme"];
+        OrdererService service = running.Start(orderer);
+        DirectoryEdit naming = await OrderForGlobexAsync("a@acme");
+        await UntilAsync(() => Task.FromResult(NoticesOf<OrdererNotice>(orderer).Any(one => one.IsWarning && NamesCommand(one.Description))));
+
+        Assert.Contains(naming.Notes, NamesCommand);
+        Assert.Contains("acme has not accepted the topics of globex", await WhyAbsentAsync(), StringComparison.Ordinal);
+        await PublishAsync(Listed, Theirs, "first");
+        await PlaceAsync(Listed, "own", 1);
+        Assert.Equal(Bids, Assert.Single(service.Measure()).Topic.Name);
+        Assert.Empty(await ReadAsync(Listed, BuiltInTopics.Order + Theirs));
+        Assert.True(NamesCommand((await OrderSurvey.TakeAsync(Listed, new Topic(Theirs), hasWaited: true, Token)).WhyStalled!));
+
+        await ChangeAsync(edit => edit.AcceptOrdersOf("globex"));
+        Assert.Equal(["first"], await ReadAsync(Listed, Theirs, InOrder));
+        Assert.Null(await WhyAbsentAsync());
+        DirectoryFile accepting = FileOfAcme();
+
+        await ChangeAsync(edit => edit.RefuseOrdersOf("globex"));
+        await UntilAsync(() => Task.FromResult(service.Measure().Count == 1));
+        Assert.Contains("acme has refused the topics of globex", await WhyAbsentAsync(), StringComparison.Ordinal);
+        Assert.Equal([("globex", false)], FileOfAcme().OrdersFor);
+
+        await PublishAsync(Listed, Theirs, "second");
+        await ChangeAsync(edit => edit.Apply(accepting));
+        Assert.Equal(["first", "second"], await ReadAsync(Listed, Theirs, InOrder));
+
+        static bool NamesCommand(string text) => text.Contains("`bft order accept globex`", StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task O11_an_order_in_which_an_orderer_has_taken_part_needs_no_acceptance()
+    {
+        BftClient orderer = await AddAsync("a@acme");
+        await OrderForGlobexAsync("a@acme");
+        OrderGenesis order = await OrderHost.FindAsync(orderer, new Topic(Theirs), Token);
+        string root = DataFolders.OrdersOf(orderer.DataDirectory!, orderer.Cluster.Committee.Cluster, orderer.Identity);
+        using (OrdererStore earlier = new(new VoteFolder(Directory.CreateDirectory(root).FullName, "globex", order.Id), order))
+        {
+            earlier.Save([new OrderRecord(order.Id)], isCheckpoint: false);
+        }
+
+        await using Running running = new(Token);
+        running.Start(orderer);
+        await PublishAsync(Listed, Theirs, "goes on");
+
+        Assert.Equal(["goes on"], await ReadAsync(Listed, Theirs, InOrder));
+        Assert.Null(await WhyAbsentAsync());
+    }
+
+    [Fact]
+    public async Task O11_only_an_orderers_own_organisation_decides_and_a_listed_client_needs_no_decision()
+    {
+        await OrderForGlobexAsync("listed");
+        Ownership ownership = Globex.Cluster.Directory.Ownership;
+
+        Assert.Null(await WhyAbsentAsync());
+        Assert.NotNull(ownership.WhyNot(ownership.Named("globex")!, new OwnerAcceptance("globex@acme", IsAccepted: true)));
+        await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.AcceptOrdersOf("globx")));
+        await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.RefuseOrdersOf("acme")));
+    }
+
+    private async Task<string?> WhyAbsentAsync() =>
+        (await OrderSurvey.TakeAsync(Listed, new Topic(Theirs), hasWaited: true, Token)).AbsentOrderers.Values.SingleOrDefault();
+
+    private async Task<DirectoryEdit> OrderForGlobexAsync(string orderer)
+    {
+        await Globex.Directory.RefreshAsync(Token);
+        DirectoryEdit edit = await Globex.Directory.EditAsync(Token);
+        edit.SetTopic(new DirectoryTopic(Theirs, ["*"], ["*"]));
+        edit.SetOrderers(Theirs, [orderer]);
+        await Globex.Directory.ApplyAsync(edit, Token);
+        return edit;
+    }
+
     private static string Junk(int bytes) => Convert.ToHexString(RandomNumberGenerator.GetBytes(bytes));
 
     private Task<DirectoryResult> ApplyAsync(TopicOrder lost, bool replaces = false) => ChangeAsync(edit =>
@@ -610,8 +685,8 @@ public sealed class OrderTests : DirectoryCluster
     private DirectoryFile FileOfAcme() =>
         DirectoryFile.Parse(DirectoryFileWriter.Write(Acme.Cluster.Directory, Acme.Cluster.Directory.Ownership.Named("acme")!), "acme.yaml");
 
-    private Task LimitShareAsync() =>
-        RestartAsync(text => text.Replace("{name: \"acme\",", "{name: acme, retainBytes: 100KB,", StringComparison.Ordinal));
+    private Task LimitShareAsync(string bytes = "100KB") =>
+        RestartAsync(text => text.Replace("{name: \"acme\",", $"{{name: acme, retainBytes: {bytes},", StringComparison.Ordinal));
 
     private Task<Running> BeginAsync(params string[] orderers) => BeginAsync(orderers, orderers.Length);
 
@@ -623,6 +698,7 @@ public sealed class OrderTests : DirectoryCluster
             _orderers[name] = await AddAsync(name);
         }
 
+        await Globex.Directory.ChangeAsync(edit => edit.AcceptOrdersOf("acme"), Token);
         await SetOrderersAsync(orderers);
         Running running = new(Token);
         foreach (string name in orderers.Take(runningCount))
