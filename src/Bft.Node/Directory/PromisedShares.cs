@@ -1,4 +1,5 @@
 using Bft.Configuration;
+using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Storage;
 
@@ -9,16 +10,15 @@ namespace Bft.Node;
 internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster)
 {
     private readonly Dictionary<StreamLog, long> _counted = []; // bound: the streams of append-only topics
-    private readonly Dictionary<Account, long> _bytes = []; // bound: each organisation, for each owner and each append-only order
-    private readonly Dictionary<(string? Owner, string? Sender), long> _orderBytes = []; // bound: the pairs of organisations
-    private ILookup<string?, Topic>? _orders;
+    private readonly Dictionary<Account, long> _bytes = []; // bound: the same
+    private readonly Dictionary<(string? Owner, string? Sender), OrdererShares?> _orderers = []; // bound: the pairs of organisations
     private volatile HashSet<Account> _stopped = [];
 
     public long OwnBytesOf(Organisation owner) => _bytes.GetValueOrDefault(new Account(owner.Name, owner.Name, Order: null));
 
     /// <summary>Returns why a batch is not acked, or null if it may be. Any thread may call it.</summary>
     public ExceededLimit? WhyRefused(StreamHeader stream, Slot slot) =>
-        _stopped is { Count: > 0 } stopped && stopped.Contains(AccountOf(stream))
+        _stopped is { Count: > 0 } stopped && IsIn(stopped, AccountOf(stream))
         && cluster().EnforcedPromiseOf(stream.Topic) is not null && !store.IsStored(slot)
             ? ExceededLimit.AppendOnly
             : null;
@@ -27,10 +27,9 @@ internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster
     {
         if (cluster().EnforcedPromiseOf(stream.Topic) is not null && store.TryFind(stream.Id, out StreamLog? log))
         {
-            Account account = Count(log);
-            if (IsFull(account) && !_stopped.Contains(account))
+            if (StoppedBy(Count(log)) is { } full && !_stopped.Contains(full))
             {
-                _stopped = [.. _stopped, account];
+                _stopped = [.. _stopped, full];
             }
         }
     }
@@ -39,8 +38,7 @@ internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster
     {
         _counted.Clear();
         _bytes.Clear();
-        _orderBytes.Clear();
-        _orders = null;
+        _orderers.Clear();
         ClusterFile now = cluster();
         IEnumerable<Topic> topics = now.Directory.Promises.Made.Keys.Where(topic => now.EnforcedPromiseOf(topic) is not null);
         foreach (StreamLog log in topics.SelectMany(store.StoredIn))
@@ -48,7 +46,7 @@ internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster
             Count(log);
         }
 
-        _stopped = [.. _bytes.Keys.Where(IsFull)];
+        _stopped = [.. _bytes.Keys.Select(StoppedBy).OfType<Account>()];
     }
 
     private Account Count(StreamLog log)
@@ -60,42 +58,61 @@ internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster
         _bytes[account] = _bytes.GetValueOrDefault(account) + growth;
         if (account.Order is not null)
         {
-            _orderBytes[(account.Owner, account.Sender)] = _orderBytes.GetValueOrDefault((account.Owner, account.Sender)) + growth;
+            OrderersOf(account)?.Add(account.Orderer, growth);
         }
 
         return account;
     }
 
+    private static bool IsIn(HashSet<Account> stopped, Account account) =>
+        stopped.Contains(account) || (account.Order is not null && stopped.Contains(account.AllOrders));
+
+    /// <summary>Returns what is full: the account, all orders of its owner for its sender, or nothing.</summary>
+    private Account? StoppedBy(Account account)
+    {
+        if (account.Order is null)
+        {
+            return _bytes[account] >= LimitOf(account) ? account : null;
+        }
+
+        OrdererShares? shares = OrderersOf(account);
+        if (shares is { IsFull: true })
+        {
+            return account.AllOrders;
+        }
+
+        return shares?.HasUsedPart(account.Orderer, _bytes[account]) == true ? account : null;
+    }
+
     /// <summary>Each guest has a fixed part beside the owner's share, because what it takes is never given back.</summary>
-    private bool IsFull(Account account)
+    private long? LimitOf(Account account)
     {
         Ownership ownership = cluster().Directory.Ownership;
         int parts = account.Sender == account.Owner ? 1 : Math.Max(1, ownership.Organisations.Count - 1);
-        long? limit = ownership.Named(account.Owner)?.RetainBytes / parts;
-        return account.Order is null ? _bytes[account] >= limit : limit is not null && IsOrderFull(account, limit.Value);
+        return ownership.Named(account.Owner)?.RetainBytes / parts;
     }
 
-    /// <summary>O1: any publisher causes records, so each order keeps an equal part that those of other topics cannot take.</summary>
-    private bool IsOrderFull(Account account, long limit)
+    private OrdererShares? OrderersOf(Account account)
     {
-        long all = _orderBytes[(account.Owner, account.Sender)];
-        if (all < limit)
+        if (!_orderers.TryGetValue((account.Owner, account.Sender), out OrdererShares? shares))
         {
-            return false;
+            shares = OrdererShares.Of(cluster().Directory, account.Owner, account.Sender, LimitOf(account));
+            _orderers[(account.Owner, account.Sender)] = shares;
         }
 
-        ClusterDirectory directory = cluster().Directory;
-        _orders ??= directory.Promises.Made.Keys.Where(IsOfOrder).ToLookup(topic => directory.OwnerOf(topic)?.Name, StringComparer.Ordinal);
-
-        // Nothing is given back, so an owner that adds topic after topic would otherwise get ever more.
-        return _bytes[account] >= limit / Math.Max(1, _orders[account.Owner].Count()) || all / 2 >= limit;
+        return shares;
     }
 
-    private static bool IsOfOrder(Topic topic) => BuiltInTopics.OrderedBy(topic.Name) is not null;
-
     /// <summary>O1: the records of orders have a share of their own, so that a message that fills a share still gets its position.</summary>
-    private Account AccountOf(StreamHeader stream) => new(
-        cluster().Directory.OwnerOf(stream.Topic)?.Name, cluster().SenderOf(stream), IsOfOrder(stream.Topic) ? stream.Topic : null);
+    private Account AccountOf(StreamHeader stream)
+    {
+        Account account = new(cluster().Directory.OwnerOf(stream.Topic)?.Name, cluster().SenderOf(stream), Order: null);
+        return BuiltInTopics.OrderedBy(stream.Topic.Name) is null ? account : account with { Order = stream.Topic, Orderer = stream.Publisher };
+    }
 
-    private readonly record struct Account(string? Owner, string? Sender, Topic? Order);
+    private readonly record struct Account(string? Owner, string? Sender, Topic? Order, PublicKey Orderer = default)
+    {
+        /// <summary>It covers new keys too, which would otherwise each get their first batches in.</summary>
+        public Account AllOrders => new(Owner, Sender, new Topic(BuiltInTopics.Order));
+    }
 }

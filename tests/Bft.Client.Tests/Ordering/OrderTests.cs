@@ -289,7 +289,7 @@ public sealed class OrderTests : DirectoryCluster
     [Trait("Category", "CI")]
     public async Task A4_the_records_of_one_order_leave_room_for_those_of_another()
     {
-        await LimitShareAsync();
+        await LimitShareAsync("400KB");
         await using Running running = await BeginAsync(["a@acme", "b@acme", "c@acme", "d@acme"], runningCount: 3);
         await OpenAsync("acme/other");
         await ChangeAsync(edit =>
@@ -300,10 +300,47 @@ public sealed class OrderTests : DirectoryCluster
         });
         string records = CutReader.TopicOf(new Topic(Bids)).Name;
 
-        await PublishAsync(_orderers["d@acme"], records, Junk(60_000));
+        await PublishAsync(_orderers["d@acme"], records, Junk(240_000));
         await PublishAsync(Listed, "acme/other", "goes on");
 
         Assert.Equal(["goes on"], await ReadAsync(Listed, "acme/other", InOrder));
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task A4_an_orderer_that_writes_junk_stops_only_itself()
+    {
+        await LimitShareAsync("1MB");
+        await using Running running = await BeginAsync(["a@acme", "b@acme", "c@acme", "d@acme"], runningCount: 3);
+        await ChangeAsync(edit => edit.MakeAppendOnly(Bids));
+        await PlaceAsync(Listed, "before", 1);
+
+        // One batch is more than twice the share, and nothing can refuse it in time.
+        BftClient faulty = _orderers["d@acme"];
+        await WriteJunkAsync(faulty, 2_050_000);
+
+        Assert.Equal(new OrderPosition(3), (await PlaceAsync(Listed, "after", 3))[^1].Position);
+        await Assert.ThrowsAnyAsync<PublishRefusedException>(() => WriteJunkAsync(faulty, 10));
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task A4_an_owner_gets_no_more_room_by_naming_key_after_key()
+    {
+        await LimitShareAsync();
+        await using Running running = await BeginAsync(["a@acme"], runningCount: 0);
+        await ChangeAsync(edit => edit.MakeAppendOnly(Bids));
+        await WriteJunkAsync(_orderers["a@acme"], 110_000);
+        await WriteAsNewOrdererAsync("b@acme");
+
+        await Assert.ThrowsAnyAsync<PublishRefusedException>(() => WriteAsNewOrdererAsync("c@acme"));
+
+        async Task WriteAsNewOrdererAsync(string name)
+        {
+            _orderers[name] = await AddAsync(name);
+            await SetOrderersAsync(name);
+            await WriteJunkAsync(_orderers[name], 110_000);
+        }
     }
 
     [Fact]
@@ -659,6 +696,13 @@ public sealed class OrderTests : DirectoryCluster
         Assert.NotNull(ownership.WhyNot(ownership.Named("globex")!, new OwnerAcceptance("globex@acme", IsAccepted: true)));
         await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.AcceptOrdersOf("globx")));
         await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.RefuseOrdersOf("acme")));
+    }
+
+    private async Task WriteJunkAsync(BftClient orderer, int bytes)
+    {
+        PublisherOptions options = new() { KeepJournal = false, AllowLossOnDispose = true };
+        await using Publisher publisher = await orderer.OpenPublisherAsync(BuiltInTopics.Order + Bids, options, Token);
+        await publisher.PublishAsync(RandomNumberGenerator.GetBytes(bytes), Token);
     }
 
     private async Task<string?> WhyAbsentAsync() =>
