@@ -20,15 +20,21 @@ public sealed class ReceiptReader
     /// <param name="committee">The committee of cluster.yaml.</param>
     /// <exception cref="CryptoLibraryException">libsodium cannot be loaded, or failed the self-test.</exception>
     public ReceiptReader(Stream file, Committee committee)
+        : this(file, committee, Ed25519.Instance) => Ed25519.EnsureStrict();
+
+    internal ReceiptReader(Stream file, Committee committee, ISignatureScheme scheme)
     {
         ArgumentNullException.ThrowIfNull(file);
         ArgumentNullException.ThrowIfNull(committee);
-        Ed25519.EnsureStrict();
-        (_file, _verifier) = (new ReceiptFileReader(file), new ReceiptVerifier(committee, Ed25519.Instance));
+        _file = new ReceiptFileReader(file);
+        _verifier = new ReceiptVerifier(committee, scheme);
     }
 
     /// <summary>The number of different batches that the receipts so far belong to.</summary>
     public int Batches => _proven.Count;
+
+    /// <summary>The byte at which the last receipt began.</summary>
+    internal long Offset => _file.Offset;
 
     /// <summary>Tells whether the receipts so far prove a message. A file may prove each only once.</summary>
     public bool Proves(MessagePosition position) =>

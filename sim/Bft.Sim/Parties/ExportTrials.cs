@@ -59,7 +59,11 @@ internal sealed class ExportTrials(SimulatedCluster cluster) : Checker
         }
 
         using MemoryStream file = new();
-        ExportWriter writer = new(file, cluster.Cluster, Facts.TopicOf(receiver)) { Proofs = new WaitingProofs(WaitingMax) };
+        ExportWriter writer = new(file, cluster.Cluster, Facts.TopicOf(receiver))
+        {
+            Proofs = new WaitingProofs(WaitingMax),
+            Scheme = cluster.Scheme,
+        };
         foreach (ReceivedBatch batch in batches)
         {
             writer.Write(new DeliveredBatch(batch, 0, isRedelivery: false, cluster.Committee.Limits));

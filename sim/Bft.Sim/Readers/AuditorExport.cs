@@ -24,15 +24,15 @@ internal sealed class AuditorExport(SimulatedCluster cluster, AuditorParty audit
         cluster.Simulation.Note(TraceKind.Note, auditor.Id, $"exports {topic}");
         _checker.OnExportBegun(topic);
         using MemoryStream file = new();
-        ExportRun run = new(this, new ExportWriter(file, cluster.Cluster, topic), topic);
-        bool isProven = await run.RunAsync(new SubscriptionOptions { UntilEnd = true }, withHeads: true).ConfigureAwait(false) is not null;
-        ExportReader reader = Verify(file);
-        if (reader.Problems.Count > 0 || (isProven && reader.Completeness is not { Unconfirmed: [] }))
+        ExportRun run = new(this, WriterOf(file), topic);
+        ProofVerdict announced = await run.RunAsync(new SubscriptionOptions { UntilEnd = true }, withHeads: true).ConfigureAwait(false);
+        ProofVerdict verdict = Verify(file);
+        if (verdict.Summary != announced.Summary)
         {
-            _checker.OnTrueExportRejected(string.Join(' ', reader.Problems.Select(problem => problem.Description)));
+            _checker.OnTrueExportRejected($"Its exporter says: {announced} The verifier says: {verdict}");
         }
 
-        if (!isProven)
+        if (verdict.Reasons.Intersect([PartialReason.NoHeads, PartialReason.Unconfirmed]).Any())
         {
             // Only an export with heads counts as one of those that are due after the healing.
             throw new TooFewAnswersException("The export has no heads.", 0, isRefusal: false);
@@ -92,13 +92,13 @@ internal sealed class AuditorExport(SimulatedCluster cluster, AuditorParty audit
         Slot cut = lot.Of(_batches).Batch.Reference.Slot;
         bool keepsEnd = lot.Below(3) == 0;
         using MemoryStream file = new();
-        ExportWriter writer = new(file, cluster.Cluster, topic);
+        ExportWriter writer = WriterOf(file);
         _batches.FindAll(one => IsKept(one.Batch.Reference)).ForEach(writer.Write);
         IEnumerable<ListedHead> helpful = all.Heads.OrderBy(one => cluster.IsCorrect(one.Head.Witness.Value))
             .ThenBy(one => Array.Find(one.Entries, entry => entry.Id == cut.Stream)?.End);
         writer.Write(new HeadRound(all.Committee, helpful.Take(all.Committee.Size.Responsive)), isComplete: true);
         writer.Complete();
-        if (Verify(file).Completeness is null)
+        if (Verify(file).Kind == VerdictKind.Invalid)
         {
             cluster.Probe("shortened export rejected (H2)", auditor.Id);
         }
@@ -106,21 +106,23 @@ internal sealed class AuditorExport(SimulatedCluster cluster, AuditorParty audit
         bool IsKept(BatchRef batch) => batch.Stream != cut.Stream || (keepsEnd ? batch.Sequence > cut.Sequence : batch.Sequence < cut.Sequence);
     }
 
-    private ExportReader Verify(MemoryStream file)
+    private ExportWriter WriterOf(Stream file) => new(file, cluster.Cluster, topic) { Scheme = cluster.Scheme };
+
+    private ProofVerdict Verify(MemoryStream file)
     {
         file.Position = 0;
-        ExportReader reader = new(file, cluster.Committee, cluster.Scheme);
         HashSet<Slot> slots = [];
-        while (reader.ReadNext() is { } batch)
+        ProofVerifier verifier = new(cluster.Committee, cluster.Scheme)
         {
-            slots.Add(batch.Covered.Batch.Reference.Slot);
-        }
-
-        if (reader.Completeness is { } proven)
+            Topic = topic.Name,
+            OnBatch = batch => slots.Add(batch.Covered.Batch.Reference.Slot),
+        };
+        ProofVerdict verdict = verifier.Verify(file);
+        if (verdict.Export?.Completeness is { } proven)
         {
             _checker.OnCalledComplete(slots, proven.Committee.Epoch.Value, proven.PurgedUpTo, proven.Promise);
         }
 
-        return reader;
+        return verdict;
     }
 }

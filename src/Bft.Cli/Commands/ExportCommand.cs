@@ -2,6 +2,7 @@ using System.CommandLine;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
+using Bft.Cli.Proofs;
 using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Protocol.Model;
@@ -50,7 +51,7 @@ internal static class ExportCommand
 
             The export ends at the topic's present end. It holds whole batches, so it can start a few messages early.
             It warns if a witness claims to have more and does not deliver it. Encrypted messages stay encrypted.
-            Only an export of the whole topic has heads.
+            Only an export without a start has heads. The command prints the verdict that `bft verify` will give the file.
             """,
     };
 
@@ -101,15 +102,17 @@ internal static class ExportCommand
         }
 
         string done = $"Exported {Counted.Messages(run.Messages)} in {Counted.Batches(run.Batches)} ({Amounts.Size(run.Bytes)})";
-        done = run.Unconfirmed.Count == 0 ? $"✓ {done}." : $"{done}, which may not be all.";
+        done = run.Unconfirmed.Count == 0 ? $"{done}." : $"{done}, which may not be all.";
+        Action<TerminalText> say = isPiped ? session.Note : session.Say;
+        say(ExportSummary.FirstLineOf(run.Verdict!));
         if (isPiped)
         {
-            session.Note(done);
+            say($"  {done}");
             return;
         }
 
         string cluster = session.Get(Options.Cluster) is { } named ? $" --cluster {Screen.Quoted(named)}" : "";
-        session.Say($"{done} Check the file with: {Screen.Program} verify {Screen.Quoted(path)}{cluster}");
+        say($"  {done} Check the file with: {Screen.Program} verify {Screen.Quoted(path)}{cluster}");
         session.Event("exported", fields =>
         {
             fields.WriteString("topic", topic.Name);
@@ -119,7 +122,7 @@ internal static class ExportCommand
             fields.WriteNumber("bytes", run.Bytes);
             fields.WriteBoolean("ordered", options.Ordered);
             fields.WriteBoolean("complete", run.Unconfirmed.Count == 0);
-            fields.WriteBoolean("completenessProven", run.CompleteAsOf is not null && connection.Client.Cluster.Committee.Restores is []);
+            ExportSummary.WriteVerdict(fields, run.Verdict!);
         });
     }
 

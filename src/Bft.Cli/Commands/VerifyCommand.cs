@@ -16,7 +16,7 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Cli.Commands;
 
-/// <summary>`bft verify`: does this receipt or this evidence hold? Offline, with nothing but cluster.yaml.</summary>
+/// <summary>`bft verify`: what does this export, receipt or evidence prove? Offline, with nothing but cluster.yaml.</summary>
 internal static class VerifyCommand
 {
     private static readonly Argument<string> Proof = new("FILE")
@@ -37,9 +37,26 @@ internal static class VerifyCommand
 
     private static readonly Option<bool> Raw = new("--raw") { Description = "With --show, write only the payloads, byte for byte." };
 
+    private static readonly Option<string?> ExpectedTopic = new("--topic")
+    {
+        HelpName = "TOPIC",
+        Description = "Reject a file of any other topic.",
+    };
+
+    private static readonly Option<string[]> ExpectedPublishers = new("--publisher")
+    {
+        HelpName = "NAME",
+        Description = "Reject a file that has messages of anybody else. It takes a client's name or key, and can be repeated.",
+    };
+
+    private static readonly Option<bool> AllowPartial = new("--allow-partial")
+    {
+        Description = "Exit with 0 for a genuine export that may lack messages.",
+    };
+
     private static readonly Option<bool> RequireHeads = new("--require-heads")
     {
-        Description = "Reject anything but an export that the witnesses' signed heads prove to be complete.",
+        Description = "Reject a receipt or evidence, so that a script cannot take one for a whole export.",
     };
 
     private static readonly Option<string?> DirectoryExport = new("--directory")
@@ -52,19 +69,23 @@ internal static class VerifyCommand
     public static Command Create() => new Subcommand(
         "verify", "Verify a receipt, an export or evidence offline, using only cluster.yaml.", RunAsync)
     {
-        Takes = [Proof, Options.Cluster, DirectoryExport, Payload, Show, Raw, RequireHeads, OrderReport.Expected],
+        Takes =
+        [
+            Proof, Options.Cluster, DirectoryExport, ExpectedTopic, ExpectedPublishers, OrderReport.Expected, Payload, Show, Raw,
+            AllowPartial, RequireHeads,
+        ],
         Examples = """
             Examples:
               bft verify news.receipt --cluster cluster/cluster.yaml
               bft verify rates.receipt --cluster cluster/cluster.yaml --payload rates.log
-              bft verify orders.bft --show
+              bft verify orders.bft --topic orders --show
               bft verify 0001.evidence --cluster cluster/cluster.yaml
               zcat news.receipt.gz | bft verify - --cluster cluster/cluster.yaml
 
-            A receipt proves that a quorum of witnesses certified the messages. It does not prove that any subscriber read
-            them. An export also proves the order within each stream and between linked ones. With the witnesses' heads, it
-            proves that it is the whole topic as of a time, and names what a purge or retention has deleted. The exit
-            code is 0 for a valid file, and 10 for an invalid one, also if --show has printed some of its messages.
+            The first line is the verdict. An export is whole (exit code 0) if it is all of its topic as of the time that the
+            line states. It is partial (11) if it is genuine but something may be missing. A valid receipt (0) proves that a
+            quorum certified its messages, and nothing about others. An invalid file gives 10, also if --show has printed some
+            of its messages.
             """,
     };
 
@@ -77,48 +98,103 @@ internal static class VerifyCommand
         OrderReport.CheckOption(session);
         Ed25519.EnsureStrict();
         ClusterFile cluster = ClusterFolder.Of(session).Load();
-        cluster = session.Get(DirectoryExport) is { } export ? WithDirectory(cluster, export) : cluster;
-        CommandException.ThrowIf(
-            session.Get(RequireHeads) && session.Get(DirectoryExport) is not null && cluster.Directory.CompleteAsOf is null,
-            "no heads prove that the directory's export is complete, so it may hide that a key is retired.", ExitCode.Invalid);
+        cluster = session.Get(DirectoryExport) is { } export ? WithDirectory(session, cluster, export) : cluster;
         string path = session.Get(Proof);
         InputFile input = path == InputFile.StandardInput ? InputFile.OpenStandardInput() : InputFile.Open(path, "the file", ExitCode.Usage);
 
         // A pipe has no length, and is read once.
         PipeReader file = PipeReader.Create(input, new StreamPipeReaderOptions(bufferSize: 64 * 1024));
-        await using Stream receipts = file.AsStream();
+        await using Stream proof = file.AsStream();
         ReadOnlySequence<byte> begin = await ReadBeginningAsync(file, session.Interrupted);
         Evidence? evidence = EvidenceIn(begin, cluster);
         bool isExport = IsExport(begin);
         file.AdvanceTo(begin.Start);
         CommandException.ThrowIf(session.Get(RequireHeads) && !isExport, $"{path}: the file is no export.", ExitCode.Invalid);
-        using StandardRecords output = new(isDurable: false);
-        using MessageWriter? shown = session.Get(Show) ? new MessageWriter(output, MessagePrinter.FormatOf(session, session.Get(Raw)), cluster) : null;
         try
         {
-            if (isExport)
-            {
-                using PayloadComparison? comparison = session.Get(Payload) is { } payload ? new PayloadComparison(payload) : null;
-                ExportCheck check = new(session, cluster) { RequiresHeads = session.Get(RequireHeads) };
-                await check.RunAsync(receipts, File.Exists(path) ? new FileInfo(path).Length : 0, shown, comparison);
-            }
-            else if (evidence is null)
-            {
-                Verify(session, cluster, receipts, shown);
-            }
-            else
+            if (evidence is not null)
             {
                 Verify(session, cluster, evidence);
+                return;
             }
+
+            using ShownProof shown = new(session, cluster, session.Get(Show) ? MessagePrinter.FormatOf(session, session.Get(Raw)) : null);
+            using PayloadComparison? comparison = session.Get(Payload) is { } payload ? new PayloadComparison(payload) : null;
+            ExportSummary batches = new(session, cluster, shown, comparison);
+            ReceiptSummary receipts = new(session, cluster, shown, comparison);
+            ProofVerifier verifier = new(cluster)
+            {
+                Topic = session.Get(ExpectedTopic),
+                Publishers = PublishersOf(session, cluster),
+                Order = Digest.TryParse(session.Get(OrderReport.Expected), out Digest order) ? order : null,
+                OnBatch = batches.Add,
+                OnReceipt = receipts.Add,
+            };
+            ProofVerdict verdict;
+            await using (isExport ? batches.ShowProgress(File.Exists(path) ? new FileInfo(path).Length : 0) : null)
+            {
+                verdict = verifier.Verify(proof);
+            }
+
+            ThrowIfInvalid(session, verdict, isExport);
+            comparison?.Complete();
+            shown.Report(isExport ? say => batches.Show(verdict, say) : say => receipts.Show(verdict, say));
+            CommandException.ThrowIf(
+                verdict.Kind == VerdictKind.Partial && !session.Get(AllowPartial),
+                $"the export is partial ({string.Join(", ", verdict.Reasons)}). Pass --allow-partial if a part of the topic is enough.",
+                ExitCode.Partial);
         }
-        catch (InvalidDataException error)
-        {
-            throw new CommandException(ExitCode.Invalid, $"{path}: {error.Message}");
-        }
-        catch (CommandException error) when (error.Code == ExitCode.Invalid)
+        catch (CommandException error) when (error.Code is ExitCode.Invalid or ExitCode.Partial)
         {
             throw new CommandException(error.Code, $"{(error.HasLines ? PlainText.Escape(path) : path)}: {error.Message}") { HasLines = error.HasLines };
         }
+    }
+
+    private static HashSet<PublicKey>? PublishersOf(Session session, ClusterFile cluster)
+    {
+        if (session.Get(ExpectedPublishers) is not [_, ..] names)
+        {
+            return null;
+        }
+
+        Authors authors = new(cluster);
+        HashSet<PublicKey> all = [];
+        foreach (string name in names)
+        {
+            PublicKey[] keys = PublicKey.TryParse(name, out PublicKey key) ? [key] : authors.KeysOf(name);
+            CommandException.ThrowIf(keys is [], $"--publisher: no key has the name '{name}'. Give its key, or add --directory.");
+            all.UnionWith(keys);
+        }
+
+        return all;
+    }
+
+    private static void ThrowIfInvalid(Session session, ProofVerdict verdict, bool isExport)
+    {
+        if (verdict.Kind != VerdictKind.Invalid)
+        {
+            return;
+        }
+
+        string first = verdict.Problems[0].Description;
+        CommandException.ThrowIf(!isExport, char.ToLowerInvariant(first[0]) + first[1..], ExitCode.Invalid);
+        foreach (ExportProblem problem in verdict.Problems)
+        {
+            session.Event("problem", fields =>
+            {
+                fields.WriteString("kind", problem.Kind.ToString().ToLowerInvariant());
+                fields.WriteNumber("offset", problem.Offset);
+                fields.WriteString("message", problem.Description);
+                if (problem.Slot is { } slot)
+                {
+                    fields.WriteString("stream", slot.Stream.ToString());
+                    fields.WriteNumber("sequence", slot.Sequence.Value);
+                }
+            });
+        }
+
+        IEnumerable<string> lines = verdict.Problems.Select(problem => problem.Description).Prepend("the export is invalid.");
+        throw new CommandException(ExitCode.Invalid, string.Join("\n  ", lines)) { HasLines = true };
     }
 
     /// <summary>Reads no more than it takes to tell the kind of file, because the writer of a pipe may pause.</summary>
@@ -145,15 +221,17 @@ internal static class VerifyCommand
             && Receipt.TryParse(file.Slice(0, Receipt.PrefixLength + rest).ToArray(), out _, out _);
     }
 
-    private static ClusterFile WithDirectory(ClusterFile cluster, string path)
+    private static ClusterFile WithDirectory(Session session, ClusterFile cluster, string path)
     {
         try
         {
             using FileStream file = File.OpenRead(path);
             ClusterFile read = ClientDirectory.ReadExport(cluster, file);
-            if (read.Directory.LacksHistory)
+            if (read.Directory.CompleteAsOf is null)
             {
-                Session.Warn($"warning: {path} is only a part of the directory, so names and retirements may be missing.");
+                string problem = $"{path} is a partial export of the directory, so names and retirements may be missing.";
+                CommandException.ThrowIf(!session.Get(AllowPartial), $"{problem} Export it again, or pass --allow-partial.", ExitCode.Partial);
+                Session.Warn($"warning: {problem}");
             }
 
             return read;
@@ -172,7 +250,9 @@ internal static class VerifyCommand
     {
         CommandException.ThrowIf(
             session.Get(Payload) is not null, "this file is evidence, which has no payload. Remove --payload.");
-        CommandException.ThrowIf(session.Has(OrderReport.Expected), "the file is evidence, which has no positions.", ExitCode.Invalid);
+        CommandException.ThrowIf(
+            session.Has(OrderReport.Expected) || session.Has(ExpectedTopic) || session.Has(ExpectedPublishers),
+            "the file is evidence, and not the export or receipt that you expect.", ExitCode.Invalid);
         EvidenceVerifier verifier = new(cluster.Committee, Ed25519.Instance);
         if (!verifier.TryVerify(evidence, out VerifiedEvidence? verified, out RejectReason reason))
         {
@@ -183,28 +263,5 @@ internal static class VerifyCommand
         EvidenceReport report = EvidenceReport.Of(verified, cluster) with { Name = authors.Describe(verified.Offender) };
         report.Show(session, "verified", heldBy: []);
         authors.Explain([verified.Offender], session.Say);
-    }
-
-    private static void Verify(Session session, ClusterFile cluster, Stream file, MessageWriter? shown)
-    {
-        ReceiptReader receipts = new(file, cluster.Committee);
-        ReceiptContents contents = new();
-        ReceiptSummary summary = new(receipts, contents, new OrderReport(session, cluster));
-        using PayloadComparison? comparison = session.Get(Payload) is { } payload ? new PayloadComparison(payload) : null;
-        while (receipts.ReadNext() is { } verified)
-        {
-            session.Interrupted.ThrowIfCancellationRequested();
-            summary.Add(verified, comparison);
-            foreach (ProvenMessage message in contents.Add(verified))
-            {
-                shown?.Write(ShownMessage.Of(verified, message));
-            }
-
-            shown?.Flush();
-        }
-
-        CommandException.ThrowIf(receipts.Batches == 0, "the file is empty.", ExitCode.Invalid);
-        comparison?.Complete();
-        summary.Show(session, cluster, shown is null ? session.Say : session.Note);
     }
 }

@@ -5,7 +5,6 @@ using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
-using Bft.Protocol.Receipts;
 using Bft.Protocol.Verification;
 
 namespace Bft.Cli.Dashboard;
@@ -37,61 +36,44 @@ internal sealed class ProofViews(BftClient client)
         await upload.CopyToAsync(file, cancellationToken);
         ReadOnlySpan<byte> bytes = file.GetBuffer().AsSpan(0, (int)file.Length);
         file.Position = 0;
-        try
-        {
-            return ExportReader.IsExport(bytes) ? VerifyExport(file)
-                : Evidence.TryParse(Cluster.Genesis.Cluster, bytes, out Evidence? evidence) ? VerifyEvidence(evidence)
-                : VerifyReceipts(file);
-        }
-        catch (Exception invalid) when (invalid is CommandException or InvalidDataException)
-        {
-            return Verdict(isValid: false, char.ToUpperInvariant(invalid.Message[0]) + invalid.Message[1..]);
-        }
+        return Evidence.TryParse(Cluster.Genesis.Cluster, bytes, out Evidence? evidence) ? VerifyEvidence(evidence) : VerifyProof(file);
     }
 
-    private JsonObject VerifyReceipts(Stream file)
+    private JsonObject VerifyProof(Stream file)
     {
-        ReceiptReader receipts = new(file, Cluster.Committee);
         List<JsonObject> shown = []; // bound: MessagesShown
-        long count = 0;
         ReceiptContents contents = new();
-        while (receipts.ReadNext() is { } verified)
+        long messages = 0;
+        ProofVerdict verdict = new ProofVerifier(Cluster)
         {
-            List<ProvenMessage> held = contents.Add(verified);
-            count += held.Count;
-            shown.AddRange(held.Take(MessagesShown - shown.Count).Select(message =>
-                MessageView.Of(ShownMessage.Of(verified, message), verified.Certificate, Cluster)).ToArray());
-        }
-
-        return count == 0
-            ? Verdict(isValid: false, "The file is empty.")
-            : Verdict(isValid: true, $"A quorum of witnesses certified {Output.Counted.Messages(count)}.", shown.ToJson());
+            OnBatch = batch => messages += batch.Count,
+            OnReceipt = receipt => shown.AddRange(contents.Add(receipt).Take(MessagesShown - shown.Count)
+                .Select(message => MessageView.Of(ShownMessage.Of(receipt, message), receipt.Certificate, Cluster)).ToArray()),
+        }.Verify(file);
+        IEnumerable<string> details = verdict.Export is { } export
+            ? DetailsOf(export, messages)
+            : verdict.Problems.Skip(1).Take(4).Select(problem => problem.Description);
+        JsonObject view = Verdict(verdict.Kind, verdict.Summary);
+        view["details"] = details.Select(PlainText.Escape).ToJson();
+        view["messages"] = verdict.Kind == VerdictKind.Valid ? shown.ToJson() : null;
+        return view;
     }
 
-    private JsonObject VerifyExport(Stream file)
+    private IEnumerable<string> DetailsOf(ExportReader export, long messages)
     {
-        ExportReader reader = new(file, Cluster.Committee);
-        long count = 0;
-        while (reader.ReadNext() is { } batch)
-        {
-            count += batch.Count;
-        }
-
-        string extent = reader.Completeness is { } heads
-            ? PlainText.Escape(string.Join(' ', new HeadReport(heads, [.. reader.Spans], Cluster).Describe()))
-            : "It has no heads, so the topic may have other streams or later batches.";
-        return reader.Problems.Count > 0
-            ? Verdict(isValid: false, string.Join(' ', reader.Problems.Take(5).Select(problem => problem.Description)))
-            : Verdict(
-                isValid: true,
-                $"The export has {Output.Counted.Messages(count)} of topic {PlainText.Escape(reader.Topic!.Value.Name)}. "
-                + $"Each stream has no gap and is in order. {extent} {new RestoreReport(reader.Restores).Sentence}".TrimEnd());
+        Authors authors = new(Cluster);
+        ExportedSpan[] spans = [.. export.Spans];
+        string[] names = [.. spans.Select(span => span.Header.Publisher).Distinct().Select(key => authors.Describe(key) ?? key.ToString())];
+        string from = names is [] ? "" : $" of {string.Join(", ", names.Take(MessagesShown))}{(names.Length > MessagesShown ? " and others" : "")}";
+        IEnumerable<string> heads = export.Completeness is null ? [] : new HeadReport(export.Completeness, spans, Cluster).Describe();
+        string?[] all = [$"It has {Output.Counted.Messages(messages)}{from}.", .. heads, new RestoreReport(export.Restores).Sentence];
+        return all.OfType<string>();
     }
 
     private JsonObject VerifyEvidence(Evidence evidence) =>
         new EvidenceVerifier(Cluster.Committee, Ed25519.Instance).TryVerify(evidence, out VerifiedEvidence? verified, out RejectReason reason)
-            ? Verdict(isValid: true, "The file proves a fault.", evidence: ViewOf(verified))
-            : Verdict(isValid: false, $"The evidence is invalid: {RejectSentence.Of(reason)}.");
+            ? Verdict(VerdictKind.Valid, "The file is valid evidence, and proves a fault.", ViewOf(verified))
+            : Verdict(VerdictKind.Invalid, $"The evidence is invalid: {RejectSentence.Of(reason)}.");
 
     private JsonObject ViewOf(VerifiedEvidence verified)
     {
@@ -132,6 +114,6 @@ internal sealed class ProofViews(BftClient client)
         ["Signature"] = side.Ack.Signature.ToString(),
     };
 
-    private static JsonObject Verdict(bool isValid, string text, JsonArray? messages = null, JsonObject? evidence = null) =>
-        new() { ["isValid"] = isValid, ["text"] = text, ["messages"] = messages, ["evidence"] = evidence };
+    private static JsonObject Verdict(VerdictKind kind, string text, JsonObject? evidence = null) =>
+        new() { ["verdict"] = kind.ToString().ToLowerInvariant(), ["text"] = text, ["evidence"] = evidence };
 }

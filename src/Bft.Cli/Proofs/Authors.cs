@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Bft.Cli.Output;
+using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
 
@@ -17,12 +18,24 @@ internal sealed class Authors(ClusterFile cluster)
     /// <summary>Returns all names of a key as one text, or null if it has none.</summary>
     public string? Describe(PublicKey key) => NamesOf(key) is [_, ..] names ? string.Join(" alias ", names) : null;
 
+    /// <summary>Returns all keys that have had a name. With only one organisation, the name may lack that part.</summary>
+    public PublicKey[] KeysOf(string name)
+    {
+        if (cluster.Clients.Where(listed => listed.Name == name).Select(listed => listed.Key).ToArray() is [_, ..] listed)
+        {
+            return listed;
+        }
+
+        string full = cluster.Ownership.Organisations is [var only] && !name.Contains('@', StringComparison.Ordinal) ? $"{name}@{only.Name}" : name;
+        return [.. _keys[full].Concat(cluster.Ownership.Admins.Keys).Where(key => NamesOf(key).Contains(full, StringComparer.Ordinal))];
+    }
+
     /// <summary>Says what a reader should know before it relies on the names of these keys.</summary>
     public void Explain(IEnumerable<PublicKey> keys, Action<TerminalText> say)
     {
         if (cluster.Directory.CompleteAsOf is { } time)
         {
-            say($"  The names are those of the directory as of {HeadReport.TimeOf(time)}.");
+            say($"  The names are those of the directory as of {ProofWords.Time(time)}.");
         }
 
         foreach (PublicKey key in keys.Distinct())

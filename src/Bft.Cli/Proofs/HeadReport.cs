@@ -6,50 +6,49 @@ using Bft.Protocol.Model;
 
 namespace Bft.Cli.Proofs;
 
-/// <summary>Says what the witnesses' heads prove about a valid export.</summary>
+/// <summary>Gives the details of what the witnesses' heads say about a genuine export.</summary>
 internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans, ClusterFile known)
 {
     private const int RangesShown = 20;
 
     private readonly ClusterFile _cluster = heads.Committee.Epoch.Value > known.Committee.Epoch.Value ? known.With(heads.Committee) : known;
 
-    private bool IsAppendOnly => heads.Promise is { } promise && (spans is []
-        ? promise.FirstCounter <= heads.Committee.CounterAt(heads.AsOf.ToUnixTimeMilliseconds())
-        : spans.All(span => promise.Covers(span.Header.Incarnation)));
-
     private bool HasLost => heads is not { PurgedUpTo: 0, Deleted: [] };
 
-    public static string WhyUnconfirmed(ExportCompleteness heads) =>
-        $"the heads do not confirm stream {heads.Unconfirmed[0].ToString()[..8]}, which a retired committee has certified. "
-        + "A witness lagged, or stolen keys have forged the stream. Ask for a new export.";
-
-    public static string TimeOf(DateTimeOffset time) => FormattableString.Invariant($"{time.UtcDateTime:yyyy-MM-dd HH:mm:ss.fff} UTC");
-
     /// <summary>A correct publisher's incarnation counter is the time at which its stream began.</summary>
-    public static string TimeOf(ulong counter) => TimeOf(DateTimeOffset.FromUnixTimeMilliseconds(Incarnation.TimeOf(counter)));
+    public static string TimeOf(ulong counter) => ProofWords.Time(DateTimeOffset.FromUnixTimeMilliseconds(Incarnation.TimeOf(counter)));
 
     /// <summary>Returns the sentences of the report.</summary>
     public IEnumerable<string> Describe()
     {
-        if (heads.Unconfirmed.Count > 0)
+        if (heads.Promise is { } promise)
         {
-            yield return $"The file's completeness is not proven: {WhyUnconfirmed(heads)}";
-            yield break;
+            int earlier = spans.Count(span => !promise.Covers(span.Header.Incarnation));
+            string term = $"The topic is append-only {TopicPromise.TermOf(promise)}";
+            string start = Incarnation.TimeOf(promise.FirstCounter) == 0
+                ? "began after the last restore"
+                : $"their publishers have dated from {TimeOf(promise.FirstCounter)}";
+            yield return promise.FirstCounter == 0 ? $"{term}."
+                : $"{term}, in the streams that {start}." + (earlier == 0 ? "" : $" That leaves out {earlier:N0} of these streams.");
         }
 
-        string what = heads.IsWhole ? "is the whole topic" : "has all that every correct witness stored";
-        string apart = HasLost ? $", apart from what was deleted by {TimeOf(heads.DeletedBy)}" : "";
-        yield return $"The file {what} as of {TimeOf(heads.AsOf)}{apart}.";
-        yield return $"That is signed by {Signers.Describe(_cluster, heads.Witnesses)}.";
+        yield return $"The heads are signed by {Signers.Describe(_cluster, heads.Witnesses)}.";
         if (heads.IsRetired)
         {
-            yield return $"Their heads are of epoch {heads.Committee.Epoch.Value}, and prove nothing if its retired keys were stolen.";
+            yield return $"They are of epoch {heads.Committee.Epoch.Value}, which has ended, and prove nothing if its keys were stolen.";
         }
 
-        if (spans.Length > 0)
+        if (heads.Unconfirmed is [var first, ..])
         {
-            string later = heads.UnnamedBatches == 0 ? "" : $", apart from {Counted.Batches(heads.UnnamedBatches)} that the heads do not name";
-            yield return $"Its messages existed by {TimeOf(heads.ExistedBy)}{later}.";
+            string others = heads.Unconfirmed.Count > 1 ? $" and {heads.Unconfirmed.Count - 1:N0} more" : "";
+            yield return $"They do not confirm {Counted.Batches(heads.UnnamedBatches)} at the end of stream {first.ToString()[..8]}{others}. "
+                + "Those may be too new, or made for this file only. A new export shows which.";
+        }
+
+        if (spans.Length > heads.Unconfirmed.Count)
+        {
+            string which = heads.Unconfirmed is [] ? "The messages" : "The other messages";
+            yield return $"{which} existed by {ProofWords.Time(heads.ExistedBy)}.";
         }
 
         if (heads.PurgedUpTo > 0)
@@ -73,27 +72,17 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
                 + $"{Signers.Describe(_cluster, heads.Dissenters)}. They may be ahead, or lie. A new export shows which.";
         }
 
-        if (heads.Promise is { } promise)
+        if (HasLost)
         {
-            int earlier = spans.Count(span => !promise.Covers(span.Header.Incarnation));
-            string term = $"The topic is append-only {TopicPromise.TermOf(promise)}";
-            string start = Incarnation.TimeOf(promise.FirstCounter) == 0
-                ? "began after the last restore"
-                : $"their publishers have dated from {TimeOf(promise.FirstCounter)}";
-            yield return promise.FirstCounter == 0 ? $"{term}."
-                : $"{term}, in the streams that {start}." + (earlier == 0 ? "" : $" That leaves out {earlier:N0} of these streams.");
-            if (HasLost)
-            {
-                yield return "The heads do not show whether the deleted messages came before that promise.";
-            }
+            string promised = heads.Promise is null ? "" : " The heads do not show whether that was before the promise.";
+            yield return $"The deletions happened by {ProofWords.Time(heads.DeletedBy)}.{promised}";
         }
     }
 
     public void Write(Utf8JsonWriter fields)
     {
-        fields.WriteBoolean("whole", heads.IsWhole);
         fields.WriteBoolean("purged", HasLost);
-        fields.WriteBoolean("appendOnly", IsAppendOnly);
+        fields.WriteBoolean("appendOnly", heads.IsAppendOnly);
         fields.WriteStartObject("heads");
         fields.WriteString("asOf", heads.AsOf.UtcDateTime);
         fields.WriteString("existedBy", heads.ExistedBy.UtcDateTime);

@@ -2,18 +2,19 @@ using System.CommandLine;
 using System.Text.Json;
 using Bft.Cli.Orders;
 using Bft.Cli.Output;
+using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Ordering;
+using Bft.Protocol.Receipts;
 
 namespace Bft.Cli.Proofs;
 
-/// <summary>O10: decides whether `bft verify` believes the orders in a file, and describes them.</summary>
+/// <summary>O10: describes the orders in a file that the verifier has accepted.</summary>
 internal sealed class OrderReport(Session session, ClusterFile cluster)
 {
     private readonly OrderedDictionary<Digest, Part> _orders = []; // bound: the orders that the owners' admins have signed
-    private bool _isOnOwnersWord;
 
     public static Option<string?> Expected { get; } = new("--order")
     {
@@ -24,56 +25,50 @@ internal sealed class OrderReport(Session session, ClusterFile cluster)
     public static void CheckOption(Session session) => CommandException.ThrowIf(
         session.Get(Expected) is { } id && !Digest.TryParse(id, out _), "--order takes an order's whole id, which has 64 hex digits.");
 
-    /// <summary>Takes the proven positions of some batches, or null for batches that have none.</summary>
-    /// <exception cref="CommandException">The order is not the expected one, or nobody vouches for it.</exception>
-    public void Add(Topic topic, VerifiedOrder? order, long first, long last, long missing = 0)
+    public void Add(Topic topic, ExportedOrder? export)
     {
-        Digest? expected = Digest.TryParse(session.Get(Expected), out Digest id) ? id : null;
-        if (order is null)
+        if (export is { FirstBatch: { } first, LastBatch: { } last })
         {
-            CommandException.ThrowIf(expected is not null, "the file, or a part of it, proves no position in an order.", ExitCode.Invalid);
+            _orders.Add(export.Order.Id, new Part(topic, export.Order, first, last, export.MissingBatches, [.. export.Charters]));
+        }
+    }
+
+    public void Add(VerifiedReceipt receipt)
+    {
+        if (receipt is not { Order: { } order, OrderPosition.Batch: var position })
+        {
             return;
         }
 
-        // The directory's own word wins over an admin's signature, because the owner can sign any number of orders.
-        Digest? certain = expected ?? cluster.Directory.Promises.OrderOf(topic.Name);
-        Digest? named = certain ?? cluster.OrderOf(topic);
-        _isOnOwnersWord |= certain is null;
-        CommandException.ThrowIf(
-            named == default(Digest) && expected is null,
-            "the topic's owner has promised two different orders. Pass the id that you rely on as --order.", ExitCode.Invalid);
-        bool isOwners = cluster.Directory.ManagedBy(order.Admin) is { } managed && managed == cluster.Directory.OwnerOf(topic);
-        CommandException.ThrowIf(
-            named is null ? !isOwners : named != order.Id,
-            named is not null ? $"the file has positions in the order {order.Id}, and not in {named}."
-                : $"the file has positions in the order {order.Id}, which no admin of the topic's owner in cluster.yaml has begun. "
-                    + "If you know that id from `bft order status`, pass it as --order.",
-            ExitCode.Invalid);
-        Part known = _orders.GetValueOrDefault(order.Id) ?? new Part(topic, order, first, last, missing);
+        Part known = _orders.GetValueOrDefault(order.Id) ?? new Part(receipt.Header.Topic, order, position, position, 0, []);
+        if (!known.Charters.Exists(order.Orderers.SequenceEqual))
+        {
+            known.Charters.Add(order.Orderers);
+        }
+
         _orders[order.Id] = known with
         {
             Order = order.Replacements > known.Order.Replacements ? order : known.Order,
-            First = Math.Min(first, known.First),
-            Last = Math.Max(last, known.Last),
-            Missing = missing,
+            First = Math.Min(position, known.First),
+            Last = Math.Max(position, known.Last),
         };
     }
 
     public void Say(Action<TerminalText> say)
     {
-        foreach ((Topic topic, VerifiedOrder order, long first, long last, long missing) in _orders.Values)
+        foreach ((Topic topic, VerifiedOrder order, long first, long last, long missing, var charters) in _orders.Values)
         {
             string positions = first == last ? $"the batch {first}" : $"batches from {first} to {last}";
             say($"  The file has {positions} in the order {order.Id} of {topic}.");
-            string replaced = order.Replacements == 0 ? "" : ", or of the orderers that have handed over to them";
-            say($"  Each position is signed by a quorum of {OrderCommand.NamesOf(cluster, order.Orderers)}{replaced}.");
-            if (_isOnOwnersWord)
+            IEnumerable<string> signers = charters.Select(orderers => $"a quorum of {OrderCommand.NamesOf(cluster, orderers)}");
+            say($"  The positions are signed by {string.Join(", and by ", signers)}.");
+            if (!session.Has(Expected) && cluster.Directory.Promises.OrderOf(topic.Name) is null)
             {
                 say("  The topic's owner could sign for other orders too. Only --order, or its promise in --directory, rules those out.");
             }
-            else if (order.Orderers.Any(key => cluster.NameOf(key) is null))
+            else if (charters.SelectMany(orderers => orderers).Any(key => cluster.NameOf(key) is null))
             {
-                say("  Those keys have no names here. --directory names only the clients that still count.");
+                say("  Some of those keys have no names here. --directory names only the clients that still count.");
             }
 
             if (missing > 0)
@@ -89,11 +84,22 @@ internal sealed class OrderReport(Session session, ClusterFile cluster)
         fields.WriteString("topic", part.Topic.Name);
         fields.WriteString("admin", part.Order.Admin.ToString());
         fields.WriteStrings("orderers", part.Order.Orderers.Select(key => key.ToString()));
+        fields.WriteArray("charters", part.Charters, orderers =>
+        {
+            fields.WriteStartArray();
+            foreach (PublicKey key in orderers)
+            {
+                fields.WriteStringValue(key.ToString());
+            }
+
+            fields.WriteEndArray();
+        });
         fields.WriteNumber("replacements", part.Order.Replacements);
         fields.WriteNumber("firstBatch", part.First);
         fields.WriteNumber("lastBatch", part.Last);
         fields.WriteNumber("missingBatches", part.Missing);
     });
 
-    private sealed record Part(Topic Topic, VerifiedOrder Order, long First, long Last, long Missing);
+    private sealed record Part(
+        Topic Topic, VerifiedOrder Order, long First, long Last, long Missing, List<IReadOnlyList<PublicKey>> Charters);
 }

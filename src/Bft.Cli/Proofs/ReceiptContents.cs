@@ -15,6 +15,8 @@ internal sealed class ReceiptContents
     private readonly SortedSet<string> _otherSubjects = new(StringComparer.Ordinal); // bound: SubjectsMax
     private long _neighbours;
 
+    public int Batches => _held.Count;
+
     /// <summary>Returns the messages that a receipt holds and that none before it has held, in their order.</summary>
     public List<ProvenMessage> Add(VerifiedReceipt receipt)
     {

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Bft.Cli.Output;
+using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Messaging;
@@ -10,15 +11,16 @@ using Bft.Protocol.Receipts;
 namespace Bft.Cli.Proofs;
 
 /// <summary>What the receipts of one file prove together.</summary>
-internal sealed class ReceiptSummary(ReceiptReader reader, ReceiptContents contents, OrderReport orders)
+internal sealed class ReceiptSummary(Session session, ClusterFile cluster, ShownProof shown, PayloadComparison? comparison)
 {
+    private readonly ReceiptContents _contents = new();
+    private readonly OrderReport _orders = new(session, cluster);
     private readonly Dictionary<StreamId, StreamHeader> _streams = [];
     private readonly IncrementalHash _digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private long _messages;
     private long _unreadable;
     private long _bytes;
     private readonly Certifiers _certifiers = new();
-    private bool _isCompared;
     private bool _hasLarge;
     private long _existedByMs;
     private uint _timestampEpoch = uint.MaxValue;
@@ -29,17 +31,15 @@ internal sealed class ReceiptSummary(ReceiptReader reader, ReceiptContents conte
     /// <summary>The time by which all messages existed, or null unless each receipt has a timestamp.</summary>
     public DateTimeOffset? ExistedBy => _timestamps == _receipts ? DateTimeOffset.FromUnixTimeMilliseconds(_existedByMs) : null;
 
-    /// <summary>Counts what a receipt proves.</summary>
-    /// <param name="receipt">The next one of the file.</param>
-    /// <param name="comparison">Gets the payloads; null when none was asked for.</param>
-    public void Add(VerifiedReceipt receipt, PayloadComparison? comparison)
+    /// <summary>Counts what the next receipt of the file proves.</summary>
+    public void Add(VerifiedReceipt receipt)
     {
-        _isCompared = comparison is not null;
+        session.Interrupted.ThrowIfCancellationRequested();
         _streams.TryAdd(receipt.Header.Id, receipt.Header);
         _certifiers.Add(receipt.Certificate);
         _receipts++;
         _ordered += receipt.Order is null ? 0 : 1;
-        orders.Add(receipt.Header.Topic, receipt.Order, receipt.OrderPosition?.Batch ?? 0, receipt.OrderPosition?.Batch ?? 0);
+        _orders.Add(receipt);
         if (receipt is { ExistedByMs: { } time, TimestampEpoch: { } epoch })
         {
             _timestamps++;
@@ -69,9 +69,11 @@ internal sealed class ReceiptSummary(ReceiptReader reader, ReceiptContents conte
             _bytes += payload.Length;
             comparison?.Append(payload);
         }
+
+        shown.Write(_contents.Add(receipt).Select(message => ShownMessage.Of(receipt, message)));
     }
 
-    public void Show(Session session, ClusterFile cluster, Action<TerminalText> say)
+    public void Show(ProofVerdict verdict, Action<TerminalText> say)
     {
         string sha256 = Convert.ToHexStringLower(_digest.GetHashAndReset());
         int quorum = _certifiers.Size.Quorum;
@@ -81,10 +83,11 @@ internal sealed class ReceiptSummary(ReceiptReader reader, ReceiptContents conte
             session.Json.Write("verified", fields =>
             {
                 fields.WriteString("kind", "receipt");
+                fields.WriteString("verdict", "valid");
                 fields.WriteNumber("messages", _messages);
                 fields.WriteNumber("unreadable", _unreadable);
-                contents.Write(fields);
-                fields.WriteNumber("batches", reader.Batches);
+                _contents.Write(fields);
+                fields.WriteNumber("batches", _contents.Batches);
                 fields.WriteNumber("bytes", _bytes);
                 fields.WriteString("sha256", sha256);
                 fields.WriteNumber("witnessesMin", _certifiers.WitnessesMin);
@@ -99,8 +102,8 @@ internal sealed class ReceiptSummary(ReceiptReader reader, ReceiptContents conte
                     fields.WriteNumber("timestampEpoch", _timestampEpoch);
                 }
 
-                orders.Write(fields);
-                fields.WriteBoolean("payloadMatches", _isCompared);
+                _orders.Write(fields);
+                fields.WriteBoolean("payloadMatches", comparison is not null);
                 fields.WriteObjects("streams", _streams.Values, stream =>
                 {
                     fields.WriteString("stream", stream.Id.ToString());
@@ -112,14 +115,15 @@ internal sealed class ReceiptSummary(ReceiptReader reader, ReceiptContents conte
             return;
         }
 
-        say($"✓ Valid receipt: {Counted.Messages(_messages)}, {Counted.Bytes(_bytes)}, in {Counted.Batches(reader.Batches)}.");
+        say(ExportSummary.FirstLineOf(verdict));
+        say($"  It has {Counted.Bytes(_bytes)} in {Counted.Batches(_contents.Batches)}.");
         foreach (StreamHeader stream in _streams.Values.DistinctBy(stream => (stream.Topic, stream.Publisher)))
         {
             string author = authors.Describe(stream.Publisher) ?? "a key that is not in cluster.yaml:";
-            say($"  Topic {stream.Topic}, published by {author} {stream.Publisher}");
+            say($"  Topic {ProofWords.Name(stream.Topic)}, published by {author} {stream.Publisher}");
         }
 
-        contents.Say(say);
+        _contents.Say(say);
         authors.Explain(_streams.Values.Select(stream => stream.Publisher), say);
         say($"  Certified by at least {_certifiers.WitnessesMin} of {_certifiers.Size.Count} witnesses (a quorum is {quorum}).");
         _certifiers.SayWho(cluster, say);
@@ -128,7 +132,7 @@ internal sealed class ReceiptSummary(ReceiptReader reader, ReceiptContents conte
             string retired = _timestampEpoch < Math.Max(cluster.Committee.Epoch.Value, _certifiers.LastEpoch)
                 ? $", unless retired keys of epoch {_timestampEpoch} were stolen"
                 : "";
-            say($"  The messages existed by {HeadReport.TimeOf(existedBy)}{retired}.");
+            say($"  The messages existed by {ProofWords.Time(existedBy)}{retired}.");
         }
         else if (_timestamps > 0)
         {
@@ -141,13 +145,13 @@ internal sealed class ReceiptSummary(ReceiptReader reader, ReceiptContents conte
         }
 
         _certifiers.Restores(cluster).Say(say);
-        orders.Say(say);
+        _orders.Say(say);
         if (_ordered > 0 && _ordered < _receipts)
         {
             say($"  Only {_ordered:N0} of the {_receipts:N0} receipts have a position in an order.");
         }
 
-        say(_isCompared ? $"  The payload file matches the messages. SHA-256: {sha256}" : $"  SHA-256 of the concatenated messages: {sha256}");
+        say(comparison is not null ? $"  The payload file matches the messages. SHA-256: {sha256}" : $"  SHA-256 of the concatenated messages: {sha256}");
         if (_hasLarge)
         {
             say("  For a large message, this hash covers the list of its parts' hashes, not its content.");

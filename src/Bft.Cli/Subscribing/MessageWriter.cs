@@ -46,6 +46,9 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
     private JsonLines? _json;
     private volatile bool _isBusy;
 
+    /// <summary>Whether text says that a position is one in an order, because its reader has not asked for either kind.</summary>
+    public bool MarksOrder { get; init; }
+
     /// <summary>Something was written and is not flushed yet: whoever reads it may be slow. On any thread.</summary>
     public bool IsBusy => _isBusy;
 
@@ -192,7 +195,8 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
             : delivery.Error == DecodeError.None ? PayloadText.AsLine(delivery.Message.Payload.Span)
             : $"(malformed message: {delivery.Error})";
         long batch = delivery.OrderPosition?.Batch ?? (long)delivery.Sequence.Value;
-        string line = string.Create(CultureInfo.InvariantCulture, $"{NameOf(delivery.Publisher)} {batch}:{delivery.Position}  {text}\n");
+        string mark = MarksOrder && delivery.OrderPosition is not null ? "order " : "";
+        string line = string.Create(CultureInfo.InvariantCulture, $"{NameOf(delivery.Publisher)} {mark}{batch}:{delivery.Position}  {text}\n");
         _pending.Write(Encoding.UTF8.GetBytes(line));
     }
 

@@ -49,8 +49,7 @@ public sealed class ClientDirectory
         }
 
         ClusterDirectory directory = state.Evaluate();
-        directory.LacksHistory = reader.Spans.Any(span => !span.First.IsFirst) || reader.OutsideLinks.Any();
-        directory.CompleteAsOf = reader.Completeness is { Unconfirmed: [] } heads ? heads.AsOf : null;
+        directory.CompleteAsOf = reader.Facts.Judge() is { Kind: VerdictKind.Whole } whole ? whole.AsOf : null;
         return cluster.With(directory);
     }
 

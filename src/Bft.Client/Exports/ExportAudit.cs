@@ -30,14 +30,14 @@ internal sealed class ExportAudit
 
     public bool IsHopeless => _problems.Count + _gaps.Count >= ProblemsMax;
 
-    public IEnumerable<ExportedSpan> Spans =>
-        _streams.Values.Where(part => part.Header is not null).Select(part => new ExportedSpan(part.Header!, part.First, part.Last, part.Messages));
+    public IEnumerable<ExportedSpan> Spans => Verified.Select(
+        part => new ExportedSpan(part.Statement!.Header, part.First, part.Last, part.Messages) { IsSignedByPublisher = part.IsSigned });
 
-    public IEnumerable<LastBatch> LastBatches => _streams.Values.Where(part => part.Header is not null)
-        .Select(part => new LastBatch(new BatchRef(part.Header!.Id, part.Last, part.Digest ?? default), part.Epoch));
+    public IEnumerable<HeldStream> Streams => Verified.Select(part => new HeldStream(part.First, part.Statement!, part.Epoch));
 
-    public IEnumerable<ExportedLink> OutsideLinks =>
-        _links.All.Where(link => !_streams.TryGetValue(link.Target.Id, out Part? part) || link.Sequence < part.First);
+    public IEnumerable<ExportedLink> OutsideLinks => _links.Outside(RangeOf);
+
+    private IEnumerable<Part> Verified => _streams.Values.Where(part => part.Statement is not null);
 
     public static string NameOf(Slot slot) => $"batch {slot.Sequence} of stream {slot.Stream}";
 
@@ -106,7 +106,9 @@ internal sealed class ExportAudit
         }
 
         part.Epoch = epoch;
-        (part.Header, part.Digest, part.Messages) = (header, batch.Digest, part.Messages + batch.Body.MessageCount);
+        part.Statement = batch;
+        part.Digest = batch.Digest;
+        part.Messages += batch.Body.MessageCount;
     }
 
     /// <summary>Compares one line of the table of contents with the batches that came.</summary>
@@ -120,7 +122,28 @@ internal sealed class ExportAudit
 
         AddGap(stream, first, part.First, offset);
         AddGap(stream, part.Last.Following, last.Following, offset);
-        part.IsListed = !part.IsListed && first <= part.First && last >= part.Last;
+        if (part.IsListed || first > part.First || last < part.Last)
+        {
+            ReportContents(stream, part, offset);
+        }
+
+        part.IsListed = true;
+    }
+
+    /// <summary>Takes a publisher's signature of its stream's last batch, which covers all before it through their digests.</summary>
+    public void OnSignature(Slot last, Signature signature, ISignatureScheme scheme, long offset)
+    {
+        // Without that batch, the table of contents has shown a problem already.
+        if (_streams.GetValueOrDefault(last.Stream) is not { Statement: { } statement } part || statement.Sequence != last.Sequence)
+        {
+            return;
+        }
+
+        part.IsSigned = scheme.Verify(statement.Header.Publisher, statement.Bytes.Span, signature);
+        if (!part.IsSigned)
+        {
+            Report(ExportProblemKind.Altered, last, offset, $"The publisher's signature of {NameOf(last)} is invalid.");
+        }
     }
 
     /// <summary>The file declares that it leaves out a link's target. Returns false if no link leads there.</summary>
@@ -140,7 +163,7 @@ internal sealed class ExportAudit
     {
         foreach ((StreamId stream, Part part) in _streams.Where(stream => !stream.Value.IsListed).Take(ProblemsMax))
         {
-            Report(ExportProblemKind.Damaged, new Slot(stream, part.First), offset, $"The table of contents does not match the batches of stream {stream}.");
+            ReportContents(stream, part, offset);
         }
 
         // R2: a publisher's next stream proves how far its previous one went.
@@ -180,6 +203,10 @@ internal sealed class ExportAudit
         }
     }
 
+    private void ReportContents(StreamId stream, Part part, long offset) => Report(
+        ExportProblemKind.Damaged, new Slot(stream, part.First), offset,
+        $"The table of contents does not match the batches of stream {stream}.");
+
     private void OnLink(ExportedLink link, Digest digest, long offset)
     {
         _linkOffsets[link.Stream] = offset;
@@ -212,7 +239,8 @@ internal sealed class ExportAudit
 
     private sealed class Part
     {
-        public StreamHeader? Header { get; set; }
+        /// <summary>That of the last batch that was verified.</summary>
+        public BatchStatement? Statement { get; set; }
 
         public Sequence First { get; set; }
 
@@ -229,5 +257,7 @@ internal sealed class ExportAudit
         public long Messages { get; set; }
 
         public bool IsListed { get; set; }
+
+        public bool IsSigned { get; set; }
     }
 }

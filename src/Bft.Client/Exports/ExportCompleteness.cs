@@ -3,48 +3,59 @@ using Bft.Protocol.Model;
 
 namespace Bft.Client;
 
-/// <summary>What the witnesses' signed heads prove about an export.</summary>
+/// <summary>What the witnesses' signed heads say about an export. <see cref="ProofVerdict"/> draws the conclusion.</summary>
 public sealed class ExportCompleteness
 {
-    internal ExportCompleteness(HeadRound round, Deletions deletions, ExportAudit file)
+    /// <param name="round">The complete round.</param>
+    /// <param name="rounds">What it shows together with the other rounds that count.</param>
+    /// <param name="file">The file's streams.</param>
+    /// <param name="chain">The newest committee that is known.</param>
+    internal ExportCompleteness(HeadRound round, RoundSummary rounds, IReadOnlyList<HeldStream> file, Committee chain)
     {
-        AsOf = DateTimeOffset.FromUnixTimeMilliseconds(round.Heads.Min(one => one.Head.TimeMs));
-        ExistedBy = DateTimeOffset.FromUnixTimeMilliseconds(round.Heads.Max(one => one.Head.TimeMs));
+        Dictionary<StreamId, SlotRange> ranges = file.ToDictionary(stream => stream.Header.Id, stream => stream.Slots);
+        (StreamHeader Stream, SlotRange Slots)[] deleted = [.. rounds.DeletedOf(ranges.GetValueOrDefault)];
+        Rounds = rounds;
         Committee = round.Committee;
         Witnesses = [.. round.Heads.Select(one => one.Head.Witness)];
-        PurgedUpTo = deletions.PurgedUpTo;
-        DeletedBy = DateTimeOffset.FromUnixTimeMilliseconds(deletions.ShownAtMs);
-        Promise = PurgedUpTo > 0 && PurgedUpTo >= round.Promise?.FirstCounter ? null : round.Promise;
-        Deleted = [.. round.Streams.Where(stream => !deletions.IsPurged(stream.Header)).SelectMany(
-            stream => new SlotRange(Sequence.Zero, deletions.FloorOf(stream.Header)).Without(file.RangeOf(stream.Header.Id)),
-            (stream, slots) => new SlotsSkipped(stream.Header.Id, slots.First, slots.End))];
-        Dissenters = [.. deletions.DissentersIn(round, file.RangeOf).Select(one => one.Head.Witness)];
-        Unconfirmed = [.. round.UnconfirmedOf(file.LastBatches)];
+        AsOf = DateTimeOffset.FromUnixTimeMilliseconds(round.Heads.Min(one => one.Head.TimeMs));
+        IsRetired = Committee.Epoch != chain.Epoch;
+        IsRestored = chain.Restores is [_, ..];
+        Deleted = [.. deleted.Select(one => new SlotsSkipped(one.Stream.Id, one.Slots.First, one.Slots.End))];
+        Dissenters = [.. rounds.DissentersIn(round, ranges.GetValueOrDefault).Select(one => one.Head.Witness)];
+        Unconfirmed = [.. file.Where(stream => rounds.UnconfirmedOf(stream) > 0).Select(stream => stream.Header.Id)];
+        UnnamedBatches = file.Sum(rounds.UnconfirmedOf);
 
-        Dictionary<StreamId, Sequence> ends = round.Streams.ExceptBy(Unconfirmed, stream => stream.Header.Id)
-            .ToDictionary(stream => stream.Header.Id, stream => stream.End);
-        UnnamedBatches = file.Spans.Select(span => span.Header.Id)
-            .SelectMany(id => file.RangeOf(id).Without(new SlotRange(Sequence.Zero, ends.GetValueOrDefault(id))))
-            .Sum(slots => (long)(slots.End.Value - slots.First.Value));
+        // B7: a restore may have lost the promise in earlier heads.
+        if (round.Promise is not { } promise || chain.IsBeforeRestore(Committee.Epoch)
+            || (PurgedUpTo > 0 && PurgedUpTo >= promise.FirstCounter))
+        {
+            return;
+        }
+
+        // The heads do not date a deletion, but no message is older than its stream.
+        AreDeletionsPromised = promise.Age is { } age && deleted.All(one => promise.Covers(one.Stream.Incarnation)
+            && Incarnation.TimeOf(one.Stream.Incarnation.Counter) + (long)age.TotalMilliseconds <= rounds.ShownAtMs);
+
+        // B7: it may also have lost promised messages, so nothing is claimed for the streams that it has closed.
+        Promise = promise with { FirstCounter = Math.Max(promise.FirstCounter, chain.EraStart) };
+        IsAppendOnly = file.Select(stream => stream.Header.Incarnation.Counter).Where(counter => counter >= chain.EraStart)
+            .DefaultIfEmpty(chain.CounterAt(AsOf.ToUnixTimeMilliseconds())).All(counter => counter >= Promise.FirstCounter);
     }
 
-    /// <summary>Whether the file is the whole topic: nothing is deleted or restored, no head names more, and each stream is confirmed.</summary>
-    public bool IsWhole => this is { PurgedUpTo: 0, Deleted: [], Dissenters: [], Unconfirmed: [], IsRestored: false };
-
     /// <summary>Whether the cluster was restored from backups. The heads then say nothing about the messages that this has lost.</summary>
-    public bool IsRestored { get; private set; }
+    public bool IsRestored { get; }
 
-    /// <summary>The streams that only a retired committee vouches for. A thief of its keys could have made them.</summary>
+    /// <summary>The streams whose last batches too few heads name. Other readers may never get those.</summary>
     public IReadOnlyList<StreamId> Unconfirmed { get; }
 
     /// <summary>Whether a later committee is known than the one that has signed the heads.</summary>
-    public bool IsRetired { get; internal init; }
+    public bool IsRetired { get; }
 
     /// <summary>The file has every batch that all correct witnesses stored at this time, unless it is purged or deleted.</summary>
     public DateTimeOffset AsOf { get; }
 
     /// <summary>The time by which the file's batches existed, apart from the <see cref="UnnamedBatches"/>.</summary>
-    public DateTimeOffset ExistedBy { get; }
+    public DateTimeOffset ExistedBy => DateTimeOffset.FromUnixTimeMilliseconds(Rounds.ShownAtMs);
 
     /// <summary>The committee whose members have signed the heads.</summary>
     public Committee Committee { get; }
@@ -53,34 +64,28 @@ public sealed class ExportCompleteness
     public IReadOnlyList<WitnessIndex> Witnesses { get; }
 
     /// <summary>The owner has purged the streams whose incarnation counter is at most this one. It is 0 without a purge.</summary>
-    public ulong PurgedUpTo { get; }
+    public ulong PurgedUpTo => Rounds.PurgedUpTo;
 
     /// <summary>The batches that the file lacks because retention has deleted them.</summary>
     public IReadOnlyList<SlotsSkipped> Deleted { get; }
 
     /// <summary>The time by which any purge or deletion had happened. It can be much later than <see cref="AsOf"/>.</summary>
-    public DateTimeOffset DeletedBy { get; }
+    public DateTimeOffset DeletedBy => ExistedBy;
 
     /// <summary>The promise of an append-only topic, or null. One that a purge has broken counts as none.</summary>
-    public AppendOnlyPromise? Promise { get; private set; }
+    public AppendOnlyPromise? Promise { get; }
+
+    /// <summary>Whether the promise covers all the file's streams since the last restore, or else one that begins now.</summary>
+    public bool IsAppendOnly { get; }
 
     /// <summary>The witnesses whose heads name more batches than the file has, or a later purge. They may be ahead, or lie.</summary>
     public IReadOnlyList<WitnessIndex> Dissenters { get; }
 
-    /// <summary>The number of the file's batches that too few heads name, usually because they came later.</summary>
+    /// <summary>The number of the batches that make those streams <see cref="Unconfirmed"/>.</summary>
     public long UnnamedBatches { get; }
 
-    /// <summary>B7: a restore may have lost promised messages, and the promise in earlier heads too.</summary>
-    internal void OnEnd(Committee chain)
-    {
-        IsRestored = chain.Restores is [_, ..];
-        if (chain.IsBeforeRestore(Committee.Epoch))
-        {
-            Promise = null;
-        }
-        else if (Promise?.FirstCounter < chain.EraStart)
-        {
-            Promise = Promise with { FirstCounter = chain.EraStart };
-        }
-    }
+    internal RoundSummary Rounds { get; }
+
+    /// <summary>Whether the promise has an age, and allows all that is <see cref="Deleted"/>.</summary>
+    internal bool AreDeletionsPromised { get; }
 }

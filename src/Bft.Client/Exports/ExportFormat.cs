@@ -3,7 +3,10 @@ namespace Bft.Client;
 /// <summary>The constants of an export file. docs/design/wire.md describes the format.</summary>
 internal static class ExportFormat
 {
-    public const byte Version = 1;
+    public const byte Version = 2;
+
+    /// <summary>It has no signatures of publishers. Feeds have no table of contents, so they keep this version.</summary>
+    public const byte FirstVersion = 1;
 
     /// <summary>A certificate and the statements that it covers.</summary>
     public const byte Range = 1;
@@ -11,7 +14,7 @@ internal static class ExportFormat
     /// <summary>The body of a batch whose statement came before.</summary>
     public const byte Batch = 2;
 
-    /// <summary>The first and the last batch that the export has of one stream.</summary>
+    /// <summary>The first and the last batch that the export has of one stream, and perhaps the signature of the last.</summary>
     public const byte Span = 3;
 
     /// <summary>The last record.</summary>

@@ -18,6 +18,10 @@ internal sealed class ExportLinks
     public IEnumerable<ExportedLink> OverMissingStreams =>
         _links.Where(link => !_streams.ContainsKey(link.Target.Id) && _earliest[link.Target.Publisher] < link.Target.Incarnation);
 
+    /// <summary>Returns the links to batches that a file does not have.</summary>
+    public IEnumerable<ExportedLink> Outside(Func<StreamId, SlotRange> file) =>
+        _links.Where(link => link.Sequence < file(link.Target.Id).First || link.Sequence >= file(link.Target.Id).End);
+
     /// <summary>B7: tells whether a link is that of a closed stream, whose target a restore may have lost.</summary>
     public bool MayBeLost(ExportedLink link, Committee? chain) => chain?.HasClosed(_streams[link.Stream]) == true;
 

@@ -2,7 +2,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Client;
 
-/// <summary>What is wrong with an export.</summary>
+/// <summary>What is wrong with an export or a receipt.</summary>
 public enum ExportProblemKind
 {
     /// <summary>Batches are missing.</summary>
@@ -16,9 +16,12 @@ public enum ExportProblemKind
 
     /// <summary>The file is truncated, malformed, or of another cluster.</summary>
     Damaged,
+
+    /// <summary>The file is of another topic, publisher or order than the caller expects.</summary>
+    Unexpected,
 }
 
-/// <summary>One reason to reject an export.</summary>
+/// <summary>One reason to reject an export or a receipt.</summary>
 /// <param name="Kind">What is wrong.</param>
 /// <param name="Slot">The first batch that is concerned, if that is known.</param>
 /// <param name="Offset">The byte at which the record starts that shows the problem.</param>
@@ -30,7 +33,11 @@ public sealed record ExportProblem(ExportProblemKind Kind, Slot? Slot, long Offs
 /// <param name="First">Its first batch in the export.</param>
 /// <param name="Last">Its last batch in the export.</param>
 /// <param name="Messages">The number of messages in those batches.</param>
-public sealed record ExportedSpan(StreamHeader Header, Sequence First, Sequence Last, long Messages);
+public sealed record ExportedSpan(StreamHeader Header, Sequence First, Sequence Last, long Messages)
+{
+    /// <summary>Whether the export has the publisher's own signature for them. Otherwise only the witnesses say who wrote them.</summary>
+    public bool IsSignedByPublisher { get; init; }
+}
 
 /// <summary>A publisher's signed statement that one of its streams continues an earlier one.</summary>
 public sealed class ExportedLink

@@ -11,8 +11,7 @@ namespace Bft.Client;
 
 /// <summary>Reads and verifies an export offline. It holds one batch at a time.</summary>
 /// <remarks>
-/// Each batch that it returns is certified. The export is complete and in order within its <see cref="Spans"/> only if
-/// <see cref="Problems"/> is empty after <see cref="ReadNext"/> has returned null.
+/// Each batch that it returns is certified. Use <see cref="ProofVerifier"/> to learn what the whole file proves.
 /// </remarks>
 public sealed class ExportReader
 {
@@ -26,7 +25,9 @@ public sealed class ExportReader
     private AckVerifier _acks;
     private byte[] _buffer = new byte[64 * 1024];
     private DeliveredBatch? _current;
+    private ExportCompleteness? _completeness;
     private long _recordAt;
+    private byte _version;
     private bool _isOver;
 
     /// <summary>Creates a reader that trusts only the witnesses' public keys. The caller closes the stream.</summary>
@@ -65,7 +66,7 @@ public sealed class ExportReader
     public IReadOnlyList<ExportedLink> FalseLinks => _audit.FalseLinks;
 
     /// <summary>What the export's heads prove. It is null until the end, and for a file that is invalid or has no heads.</summary>
-    public ExportCompleteness? Completeness => _isOver && Problems.Count == 0 ? _heads.Completeness : null;
+    public ExportCompleteness? Completeness => Problems.Count == 0 ? _completeness : null;
 
     /// <summary>The order that the batches so far are in, or null if the export proves none.</summary>
     public ExportedOrder? Order => _order.HasBegun ? _order : null;
@@ -79,7 +80,13 @@ public sealed class ExportReader
     /// <summary>The newest committee that the export has shown so far.</summary>
     internal Committee Committee => _committee;
 
+    /// <summary>The byte at which the last record began.</summary>
+    internal long RecordAt => _recordAt;
+
     internal WaitingProofs Proofs { get; init; } = new();
+
+    /// <summary>The facts of a valid file that was read to its end.</summary>
+    internal ExportFacts Facts => new(Topic!.Value, _committee, [.. _audit.Streams], [.. OutsideLinks], Completeness, Order);
 
     /// <summary>Returns the next verified batch, or null at the end.</summary>
     public DeliveredBatch? ReadNext()
@@ -111,8 +118,9 @@ public sealed class ExportReader
     {
         ReadOnlySpan<byte> head = Read(ExportFormat.Magic.Length + 1 + Digest.Length + 1).Span;
         ClusterId cluster = new(new Digest(head[^(Digest.Length + 1)..^1]));
+        _version = head[ExportFormat.Magic.Length];
         string? problem = !IsExport(head) ? "The file is not an export."
-            : head[ExportFormat.Magic.Length] != ExportFormat.Version ? "The export is damaged, or was written by a newer version."
+            : _version is < ExportFormat.FirstVersion or > ExportFormat.Version ? "The export is damaged, or was written by a newer version."
             : cluster != _committee.Cluster ? $"The export belongs to the cluster {cluster}, and cluster.yaml describes {_committee.Cluster}."
             : null;
         return problem is not null ? throw new InvalidDataException(problem)
@@ -141,8 +149,8 @@ public sealed class ExportReader
                 OnBatch(SlotIn(content.Span, out ulong number), number, content[ExportFormat.SlotFieldsLength..]);
                 break;
             case ExportFormat.Span when length == ExportFormat.SlotFieldsLength:
-                Slot first = SlotIn(content.Span, out ulong last);
-                _audit.OnSpan(first.Stream, first.Sequence, Sequence.TryCreate(last, out Sequence at) ? at : throw Malformed(), _recordAt);
+            case ExportFormat.Span when length == ExportFormat.SlotFieldsLength + Signature.Length && _version > ExportFormat.FirstVersion:
+                OnSpan(content.Span);
                 break;
             case ExportFormat.Omitted when length == ExportFormat.SlotFieldsLength:
                 Slot omitted = SlotIn(content.Span, out ulong target);
@@ -163,18 +171,40 @@ public sealed class ExportReader
 
                 break;
             case ExportFormat.End when length == 0 && _heads.MayEnd:
-                if (_order.MissingBatches > 0 && _heads.Completeness is null)
-                {
-                    _audit.Report(ExportProblemKind.Gap, null, _recordAt, $"The export lacks {_order.MissingBatches} batches within its order.");
-                }
-
-                _audit.OnEnd(_recordAt, _committee);
-                _heads.Completeness?.OnEnd(_committee);
-                _isOver = _input.ReadByte() < 0 ? true : throw new InvalidDataException($"The export ends at byte {Position}, but the file goes on.");
+                OnEnd();
                 break;
             default:
                 throw Malformed();
         }
+    }
+
+    private void OnSpan(ReadOnlySpan<byte> content)
+    {
+        Slot first = SlotIn(content, out ulong number);
+        Sequence last = Sequence.TryCreate(number, out Sequence valid) ? valid : throw Malformed();
+        _audit.OnSpan(first.Stream, first.Sequence, last, _recordAt);
+        if (content[ExportFormat.SlotFieldsLength..] is [_, ..] signature)
+        {
+            _audit.OnSignature(first with { Sequence = last }, new Signature(signature), _scheme, _recordAt);
+        }
+    }
+
+    private void OnEnd()
+    {
+        ExportCompleteness? heads = _heads.OnEnd(_committee);
+        if (_order.MissingBatches > 0 && heads is null)
+        {
+            _audit.Report(ExportProblemKind.Gap, null, _recordAt, $"The export lacks {_order.MissingBatches} batches within its order.");
+        }
+
+        _audit.OnEnd(_recordAt, _committee);
+        if (_input.ReadByte() >= 0)
+        {
+            throw new InvalidDataException($"The export ends at byte {Position}, but the file goes on.");
+        }
+
+        _completeness = heads;
+        _isOver = true;
     }
 
     private void OnHeadRecord(byte kind, ReadOnlySpan<byte> content)

@@ -21,19 +21,21 @@ internal interface IExportHost
 
 /// <summary>H2: the steps of an export. All waiting is the host's, so the simulator runs this code too.</summary>
 /// <remarks>
-/// The heads come first and say what the file must reach. One reading nearly always does. Otherwise later heads show what
-/// was deleted meanwhile, and another reading brings what too few witnesses had stored.
+/// The first heads say what the file must reach, and one reading nearly always does. In a busy topic the reading also brings
+/// newer batches, so later heads must confirm those. They also show what was deleted meanwhile, and another reading brings
+/// what too few witnesses had stored.
 /// </remarks>
 internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic topic)
 {
-    private const int ReadingsMax = 6;
+    private const int AttemptsMax = 6;
 
+    private readonly List<HeadRound> _later = []; // bound: AttemptsMax
     private readonly Cursor _next = new(topic);
     private readonly ConcurrentQueue<SlotsSkipped> _gaps = new(); // bound: the topic's streams, and retention's passes
 
-    /// <summary>Writes the export, and returns the round that proves it complete, if there is one.</summary>
+    /// <summary>Writes the export, and returns the verdict that a verifier will give it.</summary>
     /// <exception cref="ExportGapException">Batches were deleted behind others that are written.</exception>
-    public async Task<HeadRound?> RunAsync(SubscriptionOptions options, bool withHeads)
+    public async Task<ProofVerdict> RunAsync(SubscriptionOptions options, bool withHeads)
     {
         HeadRound? heads = withHeads ? await host.TryGetHeadsAsync().ConfigureAwait(false) : null;
         await ReadAsync(options).ConfigureAwait(false);
@@ -43,76 +45,86 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
             heads ??= await host.TryGetHeadsAsync().ConfigureAwait(false);
         }
 
-        HeadRound? proof = heads is null ? null : await TryProveAsync(heads, options).ConfigureAwait(false);
-        if (proof is null && writer.LacksPositions)
+        heads = heads is null ? null : await TryProveAsync(heads, options).ConfigureAwait(false);
+        if (heads is null && writer.LacksPositions)
         {
             throw new OrderException(topic, "some batches in the middle of its order are deleted, and only an export with heads can show that.");
         }
 
+        Committee chain = host.Committee;
+        writer.WriteChain(chain);
+        ExportCompleteness? proven = heads is null ? null : Write(heads, chain);
         writer.Complete();
-        return proof;
+        return writer.FactsWith(chain, proven).Judge();
     }
 
+    /// <summary>Returns a round by which the file is complete, or null if it keeps lacking what the heads name.</summary>
     private async Task<HeadRound?> TryProveAsync(HeadRound heads, SubscriptionOptions options)
     {
-        List<HeadRound> later = [];
-        for (int readings = 1; !IsProvenBy(heads); readings++)
+        for (int attempt = 1; attempt < AttemptsMax && !IsProvenBy(Agreeing(heads)); attempt++)
         {
-            if (readings == ReadingsMax)
+            // Heads confirm a batch of an earlier epoch only as their tip, so the file must catch up with them.
+            if (Lacks(heads) || UnconfirmedBy(heads).Any(stream => stream.Epoch.Value < heads.Committee.Epoch.Value))
             {
-                return null;
+                await ReadAsync(options.Ordered
+                    ? options with { StartAtPosition = new OrderPosition(writer.NextPosition ?? 0) }
+                    : options with { StartAt = _next.Copy() }).ConfigureAwait(false);
             }
 
-            await ReadAsync(options.Ordered
-                ? options with { StartAtPosition = new OrderPosition(writer.NextPosition ?? 0) }
-                : options with { StartAt = _next.Copy() }).ConfigureAwait(false);
-            if (IsProvenBy(heads) || await host.TryGetHeadsAsync().ConfigureAwait(false) is not { } round)
+            if (IsProvenBy(Agreeing(heads)) || await host.TryGetHeadsAsync().ConfigureAwait(false) is not { } round)
             {
                 continue;
             }
 
-            if (ConfirmsAll(heads))
+            if (round.Committee.Epoch == heads.Committee.Epoch)
             {
-                later.Add(round);
+                _later.Add(round);
             }
             else
             {
-                // A witness lagged after a change of committee, so the proof begins again with newer heads.
                 heads = round;
-                later.Clear();
+                _later.Clear();
             }
         }
 
-        foreach (HeadRound round in later)
+        return new[] { Agreeing(heads), heads }.FirstOrDefault(round => !Lacks(round));
+    }
+
+    private ExportCompleteness Write(HeadRound heads, Committee chain)
+    {
+        foreach (HeadRound round in _later)
         {
             writer.Write(round, isComplete: false);
         }
 
-        // A liar's invented tip would cast doubt on every export, so its head goes if the others prove as much.
-        HeadRound agreeing = heads.Without(Deletions.Of([heads, .. later]).DissentersIn(heads, writer.RangeOf));
-        if (agreeing.Promise == heads.Promise && agreeing.PurgedUpTo == heads.PurgedUpTo && IsProvenBy(agreeing))
-        {
-            heads = agreeing;
-        }
-
         writer.Write(heads, isComplete: true);
-        return heads;
-
-        bool IsProvenBy(HeadRound last) => ConfirmsAll(last) && !Deletions.Of([last, .. later]).MissingOf(last, writer.RangeOf).Any();
+        return new ExportCompleteness(heads, SummaryWith(heads), [.. writer.Streams], chain);
     }
 
-    private bool ConfirmsAll(HeadRound heads) => !heads.UnconfirmedOf(writer.LastBatches).Any();
+    private RoundSummary SummaryWith(HeadRound heads) => RoundSummary.Of([.. _later, heads], writer.Streams);
+
+    /// <summary>A head that names more than the file has may go only if the file lacks nothing by all the heads.</summary>
+    private HeadRound Agreeing(HeadRound heads) => Lacks(heads) ? heads : SummaryWith(heads).WithoutDissenters(heads, writer.RangeOf);
+
+    private bool IsProvenBy(HeadRound heads) => heads.Committee.Epoch == host.Committee.Epoch && !Lacks(heads) && !UnconfirmedBy(heads).Any();
+
+    private bool Lacks(HeadRound heads) => SummaryWith(heads).MissingOf(heads, writer.RangeOf).Any();
+
+    /// <summary>No later heads will name a purged stream, so those do not count.</summary>
+    private IEnumerable<HeldStream> UnconfirmedBy(HeadRound heads)
+    {
+        RoundSummary summary = SummaryWith(heads);
+        return writer.Streams.Where(stream => !summary.IsPurged(stream.Header) && summary.UnconfirmedOf(stream) > 0);
+    }
 
     private async Task ReadAsync(SubscriptionOptions options)
     {
         // The file names its gaps.
         options = options with { AllowGaps = true, OnSkipped = _gaps.Enqueue + options.OnSkipped };
         Cursor end = await host.ReadAsync(options, Write).ConfigureAwait(false);
-        if (host.Committee.Restores is [_, ..])
-        {
-            // B7: the file shows a restore even if all its certificates are older.
-            writer.WriteChain(host.Committee);
-        }
+
+        // B7: a restore excuses some links, so the writer must know it.
+        writer.WriteChain(host.Committee);
 
         // A gap at the end of a stream is followed by no batch that would show it.
         foreach (StreamId stream in end.Positions.Keys.Where(IsShort).Concat(writer.ShortTargets))

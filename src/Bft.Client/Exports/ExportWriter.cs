@@ -1,7 +1,9 @@
 using System.Buffers.Binary;
 using System.Text;
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
 
@@ -13,8 +15,9 @@ public sealed class ExportWriter
 {
     private readonly Stream _output;
     private readonly Topic _topic;
-    private readonly Dictionary<StreamId, (Sequence First, LastBatch Last)> _streams = []; // bound: the topic's streams
+    private readonly Dictionary<StreamId, (HeldStream Held, Signature Signature)> _streams = []; // bound: the topic's streams
     private readonly ExportLinks _links = new();
+    private readonly ExportedOrder _order = new();
     private HeadEntry[] _list = [];
     private ulong _batches;
     private Committee? _chain;
@@ -22,17 +25,24 @@ public sealed class ExportWriter
 
     /// <summary>Writes the file's header. The caller keeps the stream, and closes it.</summary>
     public ExportWriter(Stream output, ClusterId cluster, Topic topic)
+        : this(output, cluster, topic, ExportFormat.Version)
+    {
+    }
+
+    internal ExportWriter(Stream output, ClusterId cluster, Topic topic, byte version)
     {
         ArgumentNullException.ThrowIfNull(output);
         (_output, _topic) = (output, topic);
-        byte[] id = new byte[Crypto.Digest.Length];
+        byte[] id = new byte[Digest.Length];
         cluster.Digest.CopyTo(id);
-        output.Write([.. ExportFormat.Magic, ExportFormat.Version, .. id, (byte)topic.Length, .. Encoding.UTF8.GetBytes(topic.Name)]);
+        output.Write([.. ExportFormat.Magic, version, .. id, (byte)topic.Length, .. Encoding.UTF8.GetBytes(topic.Name)]);
     }
 
     internal WaitingProofs Proofs { get; init; } = new();
 
-    internal IEnumerable<LastBatch> LastBatches => _streams.Values.Select(stream => stream.Last);
+    internal ISignatureScheme Scheme { get; init; } = Ed25519.Instance;
+
+    internal IEnumerable<HeldStream> Streams => _streams.Values.Select(stream => stream.Held);
 
     /// <summary>The streams that end below a batch to which another one links. A reader rejects such a file.</summary>
     internal IEnumerable<StreamId> ShortTargets => _links.All.Where(link => !_links.MayBeLost(link, _chain))
@@ -42,7 +52,7 @@ public sealed class ExportWriter
     internal long? NextPosition => _placement?.Position + 1;
 
     /// <summary>Whether such an export lacks positions between its batches, which a reader accepts only with heads.</summary>
-    internal bool LacksPositions { get; private set; }
+    internal bool LacksPositions => _order.MissingBatches > 0;
 
     /// <summary>Writes a whole batch. Pass the batches of one subscription without subjects, in the order of delivery.</summary>
     /// <remarks>The batches of an ordered subscription come with the proof of their positions.</remarks>
@@ -61,10 +71,10 @@ public sealed class ExportWriter
         {
             if (placement.Cut.Cut.Height != _placement?.Cut.Cut.Height)
             {
-                WriteRecord(ExportFormat.Order, placement.ToProof().Encode());
+                WriteCut(placement);
             }
 
-            LacksPositions |= placement.Position > NextPosition;
+            _order.Place(covered.Batch.Reference.Slot);
             _placement = placement;
         }
 
@@ -74,9 +84,13 @@ public sealed class ExportWriter
     /// <summary>Writes the table of contents. A file without it counts as truncated.</summary>
     public void Complete()
     {
-        foreach ((StreamId id, (Sequence first, LastBatch last)) in _streams)
+        byte[] bytes = new byte[Signature.Length];
+        foreach (((Sequence first, BatchStatement last, _), Signature signature) in _streams.Values)
         {
-            WriteSlot(ExportFormat.Span, id, first.Value, last.Batch.Sequence.Value, []);
+            // S1: a receiver does not check signatures, so a faulty witness may have served a damaged one.
+            bool isSigned = Scheme.Verify(last.Header.Publisher, last.Bytes.Span, signature);
+            signature.CopyTo(bytes);
+            WriteSlot(ExportFormat.Span, last.Header.Id, first.Value, last.Sequence.Value, isSigned ? bytes : []);
         }
 
         foreach (ExportedLink link in _links.OverMissingStreams)
@@ -89,9 +103,11 @@ public sealed class ExportWriter
     }
 
     internal SlotRange RangeOf(StreamId stream) =>
-        _streams.TryGetValue(stream, out (Sequence First, LastBatch Last) span)
-            ? new SlotRange(span.First, span.Last.Batch.Sequence.Following)
-            : default;
+        _streams.TryGetValue(stream, out (HeldStream Held, Signature _) known) ? known.Held.Slots : default;
+
+    /// <summary>Returns what a reader will find in the file, if that ends with these heads.</summary>
+    internal ExportFacts FactsWith(Committee chain, ExportCompleteness? heads) =>
+        new(_topic, chain, [.. Streams], [.. _links.Outside(RangeOf)], heads, _order.HasBegun ? _order : null);
 
     internal void Write(ReceivedBatch covered)
     {
@@ -103,10 +119,11 @@ public sealed class ExportWriter
             Proofs.Take(slot);
         }
 
-        bool isKnown = _streams.TryGetValue(slot.Stream, out (Sequence First, LastBatch Last) stream);
-        _links.Add(covered.Batch.Statement.Statement);
+        VerifiedStatement statement = covered.Batch.Statement;
+        Sequence first = RangeOf(slot.Stream) is { IsEmpty: false } known ? known.First : slot.Sequence;
+        _links.Add(statement.Statement);
         WriteSlot(ExportFormat.Batch, slot.Stream, slot.Sequence.Value, _batches++, covered.Batch.Body.Span);
-        _streams[slot.Stream] = (isKnown ? stream.First : slot.Sequence, new LastBatch(covered.Batch.Reference, proof.Certificate.Epoch));
+        _streams[slot.Stream] = (new HeldStream(first, statement.Statement, proof.Certificate.Epoch), statement.Signature);
     }
 
     /// <summary>The witnesses' lists are nearly equal, so each head comes with only the changes since the one before.</summary>
@@ -159,6 +176,16 @@ public sealed class ExportWriter
         {
             _chain = committee;
             WriteRecord(ExportFormat.Chain, committee.Chain.Span);
+        }
+    }
+
+    /// <summary>O10: cuts without slots go into the file too, so that digests lead from its last cut to its first.</summary>
+    private void WriteCut(Placement placement)
+    {
+        foreach (VotedCut cut in _order.HasBegun ? placement.EmptyCuts.Append(placement.Cut) : [placement.Cut])
+        {
+            WriteRecord(ExportFormat.Order, OrderProof.Of(placement.Chain, cut).Encode());
+            _order.TryFollow(placement.Chain, cut);
         }
     }
 

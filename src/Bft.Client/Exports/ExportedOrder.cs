@@ -10,6 +10,8 @@ public sealed class ExportedOrder
 {
     private CharterChain? _chain;
     private VotedCut? _cut;
+    private int _firstCharter;
+    private bool _lacksCut;
 
     internal ExportedOrder()
     {
@@ -17,6 +19,10 @@ public sealed class ExportedOrder
 
     /// <summary>The order, with its latest orderers. Check that it is the one you expect.</summary>
     public VerifiedOrder Order => new(_chain!);
+
+    /// <summary>The orderers of each charter that has signed a cut of the export, the earliest first.</summary>
+    public IReadOnlyList<IReadOnlyList<PublicKey>> Charters =>
+        [.. Enumerable.Range(_firstCharter, _cut!.Votes.Vote.Charter - _firstCharter + 1).Select(number => _chain!.CharterAt(number).Orderers)];
 
     /// <summary>The position of the first batch, or null before that.</summary>
     public long? FirstBatch { get; private set; }
@@ -29,19 +35,42 @@ public sealed class ExportedOrder
 
     internal bool HasBegun => _cut is not null;
 
+    /// <summary>O10: whether former orderers have signed cuts to which no digests lead from a cut of the last ones.</summary>
+    internal bool RestsOnFormerOrderers { get; private set; }
+
     /// <summary>O10: returns false unless the bytes prove a later cut of the same order.</summary>
     internal bool TryAddCut(ReadOnlySpan<byte> bytes, ClusterId cluster, Topic topic, ISignatureScheme scheme)
     {
         StatementReader reader = new(bytes);
-        if (OrderProof.Read(ref reader) is not { } proof || !reader.IsComplete
-            || proof.Verify(_chain ?? proof.Begin(cluster, topic, scheme)) is not { } chain
-            || _cut?.Cut.Precedes(proof.Final.Cut) == false)
+        return OrderProof.Read(ref reader) is { } proof && reader.IsComplete
+            && proof.Verify(_chain ?? proof.Begin(cluster, topic, scheme)) is { } chain && TryFollow(chain, proof.Final);
+    }
+
+    /// <summary>Takes a final cut, and the replacements on the way to it. Returns false if one cannot follow the cut before it.</summary>
+    internal bool TryFollow(CharterChain chain, VotedCut final)
+    {
+        _chain = chain;
+        if (_cut is null)
         {
-            return false;
+            _cut = final;
+            _firstCharter = final.Votes.Vote.Charter;
+            return true;
         }
 
-        _chain = chain;
-        _cut = proof.Final;
+        Digest last = _cut.Cut.Digest;
+        IEnumerable<VotedCut> between = chain.Replacements.Take(final.Votes.Vote.Charter).Skip(_cut.Votes.Vote.Charter);
+        foreach (VotedCut cut in between.Where(cut => cut.Cut.Digest != last).Append(final))
+        {
+            if (!_cut.Cut.Precedes(cut.Cut))
+            {
+                return false;
+            }
+
+            _lacksCut |= cut.Cut.Height != _cut.Cut.Height + 1;
+            RestsOnFormerOrderers |= _lacksCut && cut.Votes.Vote.Charter > _cut.Votes.Vote.Charter;
+            _cut = cut;
+        }
+
         return true;
     }
 

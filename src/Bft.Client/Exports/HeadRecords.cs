@@ -10,18 +10,20 @@ internal sealed class HeadRecords(ExportAudit audit, ISignatureScheme scheme)
 {
     private readonly SortedDictionary<StreamId, HeadEntry> _list = []; // bound: the streams of a head
     private readonly List<ListedHead> _heads = []; // bound: the members
-    private readonly Dictionary<uint, Deletions> _deletions = []; // by epoch; bound: the rounds
+    private readonly Dictionary<uint, RoundSummary> _summaries = []; // by epoch; bound: the rounds
+    private (HeadRound Round, RoundSummary Summary)? _complete; // the last round, if no batch has followed it
     private int _rounds;
 
     /// <summary>Whether a round has begun and not ended.</summary>
     public bool IsInRound { get; private set; }
 
-    /// <summary>What the last round proves, if it is complete and no batch has followed it.</summary>
-    public ExportCompleteness? Completeness { get; private set; }
+    public bool MayEnd => _rounds == 0 || _complete is not null;
 
-    public bool MayEnd => _rounds == 0 || Completeness is not null;
+    public void OnBatch() => _complete = null;
 
-    public void OnBatch() => Completeness = null;
+    /// <summary>Returns what the heads of the whole file say, or null if it has none.</summary>
+    public ExportCompleteness? OnEnd(Committee chain) =>
+        _complete is var (round, summary) ? new ExportCompleteness(round, summary, [.. audit.Streams], chain) : null;
 
     public bool TryAddEntries(ReadOnlySpan<byte> bytes, ClusterId cluster, Topic topic)
     {
@@ -74,18 +76,18 @@ internal sealed class HeadRecords(ExportAudit audit, ISignatureScheme scheme)
         HeadRound round = new(committee, _heads);
         _heads.Clear();
         IsInRound = false;
-        _deletions.TryAdd(committee.Epoch.Value, new Deletions());
-        _deletions[committee.Epoch.Value].Add(round);
-        Completeness = isComplete ? Compare(round, chain, offset) : null;
+        _summaries.TryAdd(committee.Epoch.Value, new RoundSummary());
+        _summaries[committee.Epoch.Value].Add(round, audit.Streams);
+        _complete = isComplete ? (round, Compare(round, offset)) : null;
         return true;
     }
 
-    private ExportCompleteness Compare(HeadRound round, Committee chain, long offset)
+    private RoundSummary Compare(HeadRound round, long offset)
     {
-        // Stolen keys of an earlier committee must not excuse a gap in the name of this one.
-        Deletions deletions = _deletions.Where(epoch => epoch.Key >= round.Committee.Epoch.Value)
-            .Aggregate(new Deletions(), (all, epoch) => all.Add(epoch.Value));
-        foreach ((StreamId stream, SlotRange slots) in deletions.MissingOf(round, audit.RangeOf))
+        // Stolen keys of an earlier committee must not excuse a gap or confirm a batch in the name of this one.
+        RoundSummary summary = _summaries.Where(epoch => epoch.Key >= round.Committee.Epoch.Value)
+            .Aggregate(new RoundSummary(), (all, epoch) => all.Add(epoch.Value));
+        foreach ((StreamId stream, SlotRange slots) in summary.MissingOf(round, audit.RangeOf))
         {
             audit.AddGap(stream, slots.First, slots.End, offset);
         }
@@ -100,6 +102,6 @@ internal sealed class HeadRecords(ExportAudit audit, ISignatureScheme scheme)
             audit.Report(ExportProblemKind.Altered, slot, offset, $"The {ExportAudit.NameOf(slot)} is not the one that the witnesses' heads name.");
         }
 
-        return new ExportCompleteness(round, deletions, audit) { IsRetired = round.Committee.Epoch != chain.Epoch };
+        return summary;
     }
 }

@@ -19,8 +19,8 @@ public sealed class TopicExport(BftClient client)
     /// <value>The default is true.</value>
     public bool IncludesHeads { get; init; } = true;
 
-    /// <summary>The time as of which the heads prove the finished export complete, or null if it has none.</summary>
-    public DateTimeOffset? CompleteAsOf { get; private set; }
+    /// <summary>What a <see cref="ProofVerifier"/> will say about the finished export, or null until then.</summary>
+    public ProofVerdict? Verdict { get; private set; }
 
     /// <summary>Sentences that say why an export of a whole topic could get no heads, or null.</summary>
     public string? WhyNoHeads { get; private set; }
@@ -61,11 +61,8 @@ public sealed class TopicExport(BftClient client)
         Host host = new(this, name, output, cancellationToken);
         ExportRun run = new(host, new ExportWriter(output, _client.Cluster.Committee.Cluster, name), name);
         SubscriptionOptions options = start with { UntilEnd = start.Until is null, OnSkipped = (gap => OnSkipped(name, gap)) + start.OnSkipped };
-        if (await run.RunAsync(options, withHeads).ConfigureAwait(false) is { } heads)
-        {
-            CompleteAsOf = DateTimeOffset.FromUnixTimeMilliseconds(heads.Heads.Min(one => one.Head.TimeMs));
-        }
-        else if (withHeads)
+        Verdict = await run.RunAsync(options, withHeads).ConfigureAwait(false);
+        if (withHeads && Verdict.Reasons.Contains(PartialReason.NoHeads))
         {
             WhyNoHeads = host.Failure ?? "The witnesses' heads do not match the batches that they serve. Try again later.";
         }
@@ -85,10 +82,11 @@ public sealed class TopicExport(BftClient client)
 
     private sealed class Host(TopicExport export, Topic topic, Stream output, CancellationToken cancellationToken) : IExportHost
     {
-        /// <summary>Each further reading waits this much longer, so that the witnesses can catch up with each other.</summary>
+        /// <summary>Each further reading or round waits this much longer, so that the witnesses can catch up with each other.</summary>
         private const int PauseMs = 250;
 
         private int _readings;
+        private int _rounds;
 
         public Committee Committee => export._client.Cluster.Committee;
 
@@ -96,6 +94,8 @@ public sealed class TopicExport(BftClient client)
 
         public async Task<HeadRound?> TryGetHeadsAsync()
         {
+            // Any busy topic needs a second round, so that one does not wait.
+            await Task.Delay(Math.Max(0, _rounds++ - 1) * PauseMs, cancellationToken).ConfigureAwait(false);
             try
             {
                 Failure = null;

@@ -11,8 +11,13 @@ namespace Bft.Client;
 /// <param name="Due">A complete file has the slots below this one, unless they are deleted.</param>
 internal readonly record struct CredibleStream(StreamHeader Header, Sequence Floor, Sequence End, Sequence Due);
 
-/// <summary>A stream's last batch in a file, and the epoch of its certificate there.</summary>
-internal readonly record struct LastBatch(BatchRef Batch, Epoch Epoch);
+/// <summary>What a file has of one stream: the slots from the first to its last batch, whose certificate is of this epoch.</summary>
+internal readonly record struct HeldStream(Sequence First, BatchStatement Last, Epoch Epoch)
+{
+    public StreamHeader Header => Last.Header;
+
+    public SlotRange Slots => new(First, Last.Sequence.Following);
+}
 
 /// <summary>H2: the heads of at least n − f members of one committee, and what they prove together. It never changes.</summary>
 internal sealed class HeadRound
@@ -46,14 +51,23 @@ internal sealed class HeadRound
 
     public static bool IsPurged(Incarnation incarnation, ulong purgedUpTo) => purgedUpTo > 0 && incarnation.Counter <= purgedUpTo;
 
-    /// <summary>Returns the streams whose last batch has a certificate of an earlier epoch, and is the tip of at most f heads.</summary>
-    public IEnumerable<StreamId> UnconfirmedOf(IEnumerable<LastBatch> file)
+    /// <summary>Returns for each of a file's streams the slot below which a correct witness stores the file's batches.</summary>
+    /// <remarks>
+    /// A liar can complete a certificate in private, so a batch counts only if f + 1 heads reach its slot. Retired keys can
+    /// certify anything for a slot, so a last batch of an earlier epoch must be the very tip of f + 1 heads.
+    /// </remarks>
+    public IEnumerable<KeyValuePair<StreamId, Sequence>> ConfirmedEndsOf(IEnumerable<HeldStream> file)
     {
-        BatchRef[] older = [.. file.Where(last => last.Epoch.Value < Committee.Epoch.Value).Select(last => last.Batch)];
-        IEnumerable<BatchRef> confirmed = Heads.SelectMany(one => one.Entries).Where(entry => !entry.End.IsFirst)
-            .CountBy(entry => new BatchRef(entry.Id, entry.End.Preceding, entry.Tip))
-            .Where(heads => heads.Value >= Committee.Size.OneCorrect).Select(heads => heads.Key);
-        return older is [] ? [] : older.Except(confirmed).Select(batch => batch.Stream);
+        Dictionary<StreamId, Sequence> ends = Streams.ToDictionary(stream => stream.Header.Id, stream => stream.End);
+        HashSet<BatchRef>? tips = null;
+        foreach (HeldStream stream in file)
+        {
+            Sequence end = ends.GetValueOrDefault(stream.Header.Id);
+            if (stream.Epoch.Value >= Committee.Epoch.Value || (tips ??= CredibleTips()).Contains(stream.Last.Reference))
+            {
+                yield return KeyValuePair.Create(stream.Header.Id, end < stream.Slots.End ? end : stream.Slots.End);
+            }
+        }
     }
 
     /// <summary>Leaves out as many outliers as the round can spare, the farthest in time first.</summary>
@@ -64,6 +78,13 @@ internal sealed class HeadRound
         unwanted.Take(Heads.Count - Committee.Size.Responsive).ToArray() is [_, ..] spared
             ? new HeadRound(Committee, Heads.Except(spared))
             : this;
+
+    private HashSet<BatchRef> CredibleTips() =>
+    [
+        .. Heads.SelectMany(one => one.Entries).Where(entry => !entry.End.IsFirst)
+            .CountBy(entry => new BatchRef(entry.Id, entry.End.Preceding, entry.Tip))
+            .Where(heads => heads.Value >= Committee.Size.OneCorrect).Select(heads => heads.Key),
+    ];
 
     private bool IsOutlier(ListedHead one) =>
         SkewOf(one) > SkewMaxMs || one.Head.Streams > (2 * Credible(head => head.Streams)) + ExtraStreamsMax;

@@ -16,7 +16,10 @@ internal sealed class CutReader : IAsyncDisposable
     /// <summary>A cut may come after a higher one. After this time the reader searches for it again.</summary>
     private const long HoleMs = 2000;
 
+    private const int EmptyMax = 4096;
+
     private readonly IOrderHost _host;
+    private readonly Dictionary<Digest, VotedCut> _empty = []; // those without slots, from Next on; bound: EmptyMax
     private readonly SortedDictionary<long, VotedCut> _waiting = []; // by first position; bound: RunsMax
     private readonly HashSet<StreamId> _unread = []; // those that have not reached the end; bound: the topic's streams
     private readonly Dictionary<StreamId, long> _shown = []; // the position in each of those; bound: the same
@@ -33,13 +36,16 @@ internal sealed class CutReader : IAsyncDisposable
     {
         _host = host;
         _end = new Cursor(TopicOf(chain.Genesis.Topic));
-        Cuts = new CutFinder(chain) { IsWanted = IsWanted, OnFinal = OnFinal };
+        Cuts = new CutFinder(chain) { IsWanted = cut => IsWanted(cut) || IsWantedEmpty(cut), OnFinal = OnFinal };
     }
 
     public CutFinder Cuts { get; }
 
     /// <summary>The position up to which the cuts were returned or skipped.</summary>
     public long Next { get; private set; }
+
+    /// <summary>The cuts without slots that lead to the last returned one, as far as they have come before it.</summary>
+    public IReadOnlyList<VotedCut> EmptyCuts { get; private set; } = [];
 
     /// <summary>Bounds the cuts that wait for a lower one. Each counts as its runs and eight more.</summary>
     public long RunsMax { get; init; } = 65_536;
@@ -83,6 +89,7 @@ internal sealed class CutReader : IAsyncDisposable
                 Remove(lowest!);
                 _last = lowest!.Cut;
                 Next = _last.End;
+                EmptyCuts = TakeEmptyBefore(_last);
                 _holeSinceMs = null;
                 return lowest;
             }
@@ -114,8 +121,35 @@ internal sealed class CutReader : IAsyncDisposable
     private bool IsWanted(Cut cut) => cut.Runs.Count > 0 && cut.End > Next && cut.First < _droppedFrom
         && _waiting.GetValueOrDefault(cut.First)?.Cut.Digest != cut.Digest;
 
+    private bool IsWantedEmpty(Cut cut) =>
+        cut.Runs is [] && cut.First >= Next && _empty.Count < EmptyMax && !_empty.ContainsKey(cut.Digest);
+
+    private VotedCut[] TakeEmptyBefore(Cut cut)
+    {
+        Stack<VotedCut> before = [];
+        for (Digest digest = cut.Previous; _empty.Remove(digest, out VotedCut? empty); digest = empty.Cut.Previous)
+        {
+            before.Push(empty);
+        }
+
+        foreach ((Digest digest, VotedCut empty) in _empty)
+        {
+            if (empty.Cut.First < Next)
+            {
+                _empty.Remove(digest);
+            }
+        }
+
+        return [.. before];
+    }
+
     private void OnFinal(VotedCut final)
     {
+        if (IsWantedEmpty(final.Cut))
+        {
+            _empty.Add(final.Cut.Digest, final);
+        }
+
         if (!IsWanted(final.Cut))
         {
             return;

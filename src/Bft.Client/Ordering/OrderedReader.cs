@@ -10,6 +10,9 @@ internal sealed record Placement(CharterChain Chain, VotedCut Cut, long Position
     /// <summary>A cursor treats the order as one stream, whose slots are the positions.</summary>
     public Slot CursorSlot => new(new StreamId(Chain.Genesis.Id), new Sequence((ulong)Position));
 
+    /// <summary>The cuts without slots that come right before this one, the lowest first.</summary>
+    public IReadOnlyList<VotedCut> EmptyCuts { get; init; } = [];
+
     public OrderProof ToProof() => OrderProof.Of(Chain, Cut);
 }
 
@@ -118,7 +121,7 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
 
         foreach ((SlotRun run, long position) in cut.Cut.PlacedRuns())
         {
-            _runs.Enqueue(new QueuedRun(cut, run, position));
+            _runs.Enqueue(new QueuedRun(cut, cuts.EmptyCuts, run, position));
         }
 
         return true;
@@ -166,7 +169,7 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
 
         if (_buffer.TryGetValue(slot, out FeedItem? item))
         {
-            return TakeGap() ?? Deliver(item, next.Cut);
+            return TakeGap() ?? Deliver(item, next);
         }
 
         if (_floors.GetValueOrDefault(stream.Id) is var floor && floor > slot.Sequence)
@@ -190,12 +193,12 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
         return await _feed!.NextAsync(IdleMs).ConfigureAwait(false) is { } served ? Take(served) : null;
     }
 
-    private OrderedItem Deliver(FeedItem item, VotedCut cut)
+    private OrderedItem Deliver(FeedItem item, QueuedRun run)
     {
         _buffer.Remove(item.Slot);
         _bufferBytes -= item.Bytes;
         _reported = ++_position;
-        return new OrderedItem(item, new Placement(cuts.Cuts.Chain, cut, _position - 1));
+        return new OrderedItem(item, new Placement(cuts.Cuts.Chain, run.Cut, _position - 1) { EmptyCuts = run.EmptyCuts });
     }
 
     /// <summary>Takes an item of the topic's feed, and returns it if it is news of a purge.</summary>
@@ -347,7 +350,7 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
         _feed = await host.OpenAsync(start, null).ConfigureAwait(false);
     }
 
-    private sealed record QueuedRun(VotedCut Cut, SlotRun Run, long Position)
+    private sealed record QueuedRun(VotedCut Cut, IReadOnlyList<VotedCut> EmptyCuts, SlotRun Run, long Position)
     {
         /// <summary>Returns the slot at a position, or the run's nearer end.</summary>
         public Sequence SlotAt(long position) => new(Run.First.Value + (ulong)Math.Clamp(position - Position, 0, Run.Count));

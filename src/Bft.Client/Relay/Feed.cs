@@ -7,7 +7,8 @@ namespace Bft.Client;
 /// <summary>Decides what one reader of a relay gets next.</summary>
 /// <remarks>
 /// The topic's newest batches go out as they come, if they are the reader's next. Each round of heads then shows whether
-/// the reader lacks anything. The feed reads that from the witnesses, and sends the round as complete afterwards.
+/// the reader lacks anything. The feed reads that from the witnesses, and sends the round as complete afterwards. A reader
+/// holds a batch back until heads name it (H2), so a round follows soon after each new batch.
 /// </remarks>
 internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput output)
 {
@@ -23,9 +24,12 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
     private static readonly TimeSpan FirstBatchTimeout = TimeSpan.FromSeconds(12);
 
     private readonly Cursor _next = new(topic.Name);
+    private readonly HashSet<StreamHeader> _unnamed = []; // whose last batch no round has named; bound: the topic's streams
     private HeadRound? _sent;
     private ulong _purgedUpTo;
     private long _recent;
+
+    private bool OwesRound => _unnamed.Count > 0;
 
     public async Task RunAsync(Cursor from, CancellationToken cancellationToken)
     {
@@ -46,8 +50,9 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
             }
             else
             {
-                await FollowUntilAsync(Task.Delay(RoundMs, cancellationToken)).ConfigureAwait(false);
-                Task<HeadRound> asking = topic.GetRoundAsync(RoundMs / 2).WaitAsync(cancellationToken);
+                await FollowUntilAsync(Task.Delay(RoundMs, cancellationToken), () => OwesRound).ConfigureAwait(false);
+                await FollowUntilAsync(Task.Delay(OwesRound ? SettleMs : 0, cancellationToken)).ConfigureAwait(false);
+                Task<HeadRound> asking = topic.GetRoundAsync(OwesRound ? SettleMs : RoundMs / 2).WaitAsync(cancellationToken);
                 await FollowUntilAsync(asking).ConfigureAwait(false);
                 round = await asking.ConfigureAwait(false);
                 await FollowUntilAsync(Task.Delay(HasReached(round) ? 0 : SettleMs, cancellationToken)).ConfigureAwait(false);
@@ -70,7 +75,12 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
     private Sequence NextOf(StreamHeader stream) =>
         HeadRound.IsPurged(stream.Incarnation, _purgedUpTo) ? new Sequence(Sequence.MaxValue) : _next.PositionOf(stream.Id).Next;
 
+    private SlotRange ReachedOf(StreamId stream) => new(Sequence.Zero, _next.PositionOf(stream).Next);
+
     private bool HasReached(HeadRound round) => round.Streams.All(stream => NextOf(stream.Header) >= stream.Due);
+
+    /// <summary>Tells whether the reader has all that a round names, apart from what that round shows to be deleted.</summary>
+    private bool IsReachedByItself(HeadRound round) => !RoundSummary.Of([round], []).MissingOf(round, ReachedOf).Any();
 
     private bool IsNext(BatchStatement batch) => batch.Sequence == NextOf(batch.Header)
         && (batch.Ancestor is not { Kind: AncestorKind.Link } link || IsLinkDelivered(batch.Header, link));
@@ -85,6 +95,12 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
 
     private Task SendAsync(HeadRound round)
     {
+        HeadRound agreeing = RoundSummary.Of([round], []).WithoutDissenters(round, ReachedOf);
+        if (IsReachedByItself(round) && IsReachedByItself(agreeing))
+        {
+            round = agreeing;
+        }
+
         _sent = round;
         _purgedUpTo = Math.Max(_purgedUpTo, round.PurgedUpTo);
         foreach (CredibleStream stream in round.Streams.Where(stream => stream.Floor > NextOf(stream.Header)))
@@ -92,19 +108,31 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
             _next.Set(stream.Header.Id, new CursorPosition(stream.Floor));
         }
 
+        foreach (CredibleStream stream in round.Streams.Where(stream => stream.End >= ReachedOf(stream.Header.Id).End))
+        {
+            _unnamed.Remove(stream.Header);
+        }
+
+        _unnamed.RemoveWhere(stream => HeadRound.IsPurged(stream.Incarnation, _purgedUpTo));
         return output.WriteAsync(round, HasReached(round));
     }
 
     private void Add(ReceivedBatch batch)
     {
         _next.Advance(batch.Batch.Reference);
+        _unnamed.Add(batch.Batch.Statement.Statement.Header);
         output.Add(batch);
     }
 
-    private async Task FollowUntilAsync(Task end)
+    private async Task FollowUntilAsync(Task end, Func<bool>? endsEarly = null)
     {
         while (!end.IsCompleted)
         {
+            if (endsEarly?.Invoke() == true)
+            {
+                return;
+            }
+
             Task arrived = topic.NextBatch;
             if (topic.TryTake(ref _recent) is not { } batch)
             {

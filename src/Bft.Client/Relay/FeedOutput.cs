@@ -23,7 +23,7 @@ internal sealed class FeedOutput : IDisposable
         _relay = relay;
         _output = output;
         _cancellationToken = cancellationToken;
-        _writer = new ExportWriter(_buffer, relay.Client.Cluster.Committee.Cluster, topic);
+        _writer = new ExportWriter(_buffer, relay.Client.Cluster.Committee.Cluster, topic, ExportFormat.FirstVersion);
     }
 
     /// <summary>The bytes that were added and not flushed.</summary>

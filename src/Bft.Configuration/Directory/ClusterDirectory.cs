@@ -38,10 +38,7 @@ public sealed class ClusterDirectory
     /// <summary>D2: whether it has a say in the policies. Void records have one even if no organisation is left.</summary>
     internal bool Applies => IsUsed || !Void.Newest.IsEmpty;
 
-    /// <summary>Whether it was read from an export which proves that there are earlier batches.</summary>
-    internal bool LacksHistory { get; set; }
-
-    /// <summary>The time as of which that export's heads prove it complete, if they do.</summary>
+    /// <summary>The time as of which the export that this was read from is whole, or null if it is partial.</summary>
     internal DateTimeOffset? CompleteAsOf { get; set; }
 
     /// <summary>O1: the promised orders that a former admin has removed. Their topics can have no others, so a recovery needs them.</summary>

@@ -214,13 +214,27 @@ internal sealed class HttpApi(Hub hub, Func<PipeReader, PipeWriter, string, Task
             2 * hub.Limits.PacketBytes;
         byte[] body = await http.Request.BodyAsync(hub);
         body = System.Buffers.Text.Base64.IsValid(body) ? Convert.FromBase64String(System.Text.Encoding.ASCII.GetString(body)) : body;
-        if (!new ReceiptVerifier(hub.Client.Cluster.Committee, Ed25519.Instance).TryVerify(body, out VerifiedReceipt? receipt, out RejectReason reason))
+        if (ExportReader.IsExport(body))
         {
-            throw new Problem(422, $"The receipt is invalid: {RejectSentence.Of(reason)}.");
+            throw new Problem(422, "The file is an export, and this route takes one receipt. Check it with bft verify.");
+        }
+
+        VerifiedReceipt receipt = null!;
+        ProofVerifier verifier = new(hub.Client.Cluster)
+        {
+            Topic = http.Request.Query["topic"],
+            OnReceipt = one => receipt = receipt is null ? one : throw new Problem(422, "The file has several receipts. Send one."),
+        };
+        using MemoryStream file = new(body);
+        ProofVerdict verdict = verifier.Verify(file);
+        if (verdict.Kind != VerdictKind.Valid)
+        {
+            throw new Problem(422, verdict.Summary);
         }
 
         await http.AnswerAsync(fields =>
         {
+            fields.WriteString("summary", verdict.Summary);
             fields.WriteString("topic", receipt.Header.Topic.Name);
             MessageJson.WritePublisher(fields, receipt.Header.Publisher, hub.Client.Cluster.NameOf(receipt.Header.Publisher));
             fields.WriteNumber("witnesses", receipt.Certificate.WitnessCount);

@@ -1,11 +1,12 @@
 import type { Range } from './certificate.js';
 import type { Chain } from './chain.js';
 import type { Witness } from './cluster.js';
-import { check } from './errors.js';
+import { BftError, check } from './errors.js';
 import type { Message } from './message.js';
 import type { Order } from './order.js';
 import { normalKey } from './settings.js';
 import type { Statement } from './statement.js';
+import { topicName } from './words.js';
 
 /** Messages that a quorum has certified in one slot. Keys, ids and digests are in hexadecimal. */
 export interface Batch {
@@ -36,6 +37,8 @@ export interface Expectations {
 }
 
 export interface FileExpectations extends Expectations {
+  /** The topic that the file must be of. The default is any. */
+  topic?: string;
   /** The id of the order in which every batch must be. The default is no order, or any of the topic's owner. */
   order?: string;
 }
@@ -52,6 +55,15 @@ export function publisherFilter({ publishers }: Expectations): PublisherFilter {
   const keys = new Set(Array.from(publishers, normalKey));
   check(!keys.has(undefined), 'settings', 'publishers must list keys of 64 hex digits, and not names.');
   return key => keys.has(key);
+}
+
+export function checkTopic(topic: string, expected: FileExpectations): void {
+  check(expected.topic === undefined || expected.topic === topic, 'unexpected',
+    `The file is of the topic ${topicName(topic)}, and not of the expected one.`);
+}
+
+export function unexpectedPublisher(key: string): BftError {
+  return new BftError('unexpected', `The file has messages of the key ${key}, which is not an expected publisher.`);
 }
 
 export function batchEvent(batch: Batch, isExpected: PublisherFilter): BatchEvent {

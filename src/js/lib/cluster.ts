@@ -50,6 +50,16 @@ export class Cluster {
     return this.settings.clientNames.get(key);
   }
 
+  /** Whether your cluster.yaml has a client with this name, which then hides the directory's (D5). */
+  listsName(name: string): boolean {
+    return [...this.settings.clientNames.values()].includes(name);
+  }
+
+  /** The organisation of which your cluster.yaml makes a key an admin. */
+  organisationOf(admin: string): string | undefined {
+    return this.settings.organisations.find(it => it.admins.includes(admin))?.name;
+  }
+
   /** The admins' keys of the organisation that owns a topic, according to your cluster.yaml. */
   adminsOf(topic: string): string[] {
     const { organisations } = this.settings;

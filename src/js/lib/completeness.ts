@@ -1,4 +1,4 @@
-import type { Chain } from './chain.js';
+import { type Chain, countersPerEra } from './chain.js';
 import { check } from './errors.js';
 import { type Promised, purges, type Round } from './round.js';
 import { slotName } from './statement.js';
@@ -20,7 +20,7 @@ export interface Slots {
 }
 
 export interface AppendOnly extends Promised {
-  /** The promise covers each stream that the reader has. If there is none, it covers one that begins at `asOf`. */
+  /** The promise covers each of the reader's streams since the last restore, or else one that begins at `asOf`. */
   coversAll: boolean;
 }
 
@@ -28,11 +28,19 @@ export interface AppendOnly extends Promised {
 export class Deletions {
   readonly floors = new Map<string, { floor: bigint; publisher: string; counter: bigint }>();
 
+  /** The latest time of any of the heads. */
+  shownAt = 0;
+
   constructor(public purgeCounter = 0n) {}
 
-  add(round: Round): void {
-    if (round.purgeCounter > this.purgeCounter) this.purgeCounter = round.purgeCounter;
-    for (const { stream, floor, publisher, counter } of round.streams.values()) {
+  add({ latest, purgeCounter, streams }: Round): void {
+    this.merge({ shownAt: latest, purgeCounter, floors: streams });
+  }
+
+  merge(other: Pick<Deletions, 'shownAt' | 'purgeCounter' | 'floors'>): void {
+    this.shownAt = Math.max(this.shownAt, other.shownAt);
+    if (other.purgeCounter > this.purgeCounter) this.purgeCounter = other.purgeCounter;
+    for (const [stream, { floor, publisher, counter }] of other.floors) {
       if (floor > this.floor(stream)) this.floors.set(stream, { floor, publisher, counter });
     }
     for (const [stream, { counter }] of this.floors) {
@@ -66,26 +74,43 @@ export function checkComplete(round: Round, deletions: Deletions, streams: Reado
   }
 }
 
-/** Retired keys could have made all of a stream that they certify last, unless f + 1 heads name that very batch. */
-export function isUnconfirmed(round: Round, stream: string, { next, digest, epoch }: Held): boolean {
-  if (epoch >= round.epoch) return false;
-  const entries = round.streams.get(stream)?.entries ?? [];
-  return entries.filter(entry => entry?.end === next && entry.digest === digest).length <= round.faults;
+/**
+ * H2: the slot below which a correct witness stores the reader's batches. A liar can complete a certificate in private,
+ * so a batch counts only if f + 1 heads reach its slot. Retired keys can certify anything for a slot, so a last batch
+ * of an earlier epoch must be the very tip of f + 1 heads.
+ */
+export function confirmedEnd(round: Round, stream: string, { next, digest, epoch }: Held): bigint {
+  const { entries = [], namedEnd = 0n } = round.streams.get(stream) ?? {};
+  if (epoch >= round.epoch) return namedEnd < next ? namedEnd : next;
+  return entries.filter(entry => entry?.end === next && entry.digest === digest).length > round.faults ? next : 0n;
 }
 
-/** A2: what the promise means for streams with these counters. One whose counter a purge has reached is none. */
+/** A promise whose counter a purge has reached is none. The backups of a restore may be older than a promise. */
+function promiseOf(chain: Chain, { promised, epoch }: Round, deletions: Deletions): Promised | undefined {
+  return promised && !deletions.isPurged(promised.fromCounter) && chain.isInPresentEra(epoch) ? promised : undefined;
+}
+
+/** A2: what the promise means for streams with these counters. */
 export function appendOnlyOf(
   chain: Chain, round: Round, deletions: Deletions, counters: bigint[],
 ): AppendOnly | undefined {
-  const { promised } = round;
-  if (!promised || deletions.isPurged(promised.fromCounter)) return undefined;
-  // The backups may be older than the promise, so only heads from after the restore show that it still holds.
-  if (!chain.isInPresentEra(round.epoch)) return undefined;
+  const promised = promiseOf(chain, round, deletions);
+  if (!promised) return undefined;
   // This comes after the comparison with the purge, or a restore would mend a broken promise.
   const fromCounter = chain.isClosed(promised.fromCounter) ? chain.eraStart : promised.fromCounter;
+  const open = counters.filter(counter => !chain.isClosed(counter));
   // A correct publisher's next counter is at least the era's first plus its clock in milliseconds.
-  const toCover = counters.length > 0 ? counters : [chain.eraStart + BigInt(round.earliest)];
+  const toCover = open.length > 0 ? open : [chain.eraStart + BigInt(round.earliest)];
   return { ...promised, fromCounter, coversAll: toCover.every(counter => counter >= fromCounter) };
+}
+
+/** The promised age, if it allows the deletions in these streams. No message is older than its stream. */
+export function ageThatAllows(chain: Chain, round: Round, deletions: Deletions, streams: string[]): number | undefined {
+  const { fromCounter = 0n, seconds = Infinity } = promiseOf(chain, round, deletions) ?? {};
+  const counters = streams.map(stream => deletions.floors.get(stream)!.counter);
+  const isAllowed = (counter: bigint) =>
+    counter >= fromCounter && Number(counter % countersPerEra) + 1000 * seconds <= deletions.shownAt;
+  return counters.length > 0 && counters.every(isAllowed) ? seconds : undefined;
 }
 
 /** The witnesses that claim a later purge or more batches than the reader knows of. They may be ahead, or lie. */

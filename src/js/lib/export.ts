@@ -1,29 +1,33 @@
-import { type Batch, type BatchEvent, batchEvent, type FileExpectations, publisherFilter } from './batch.js';
+import {
+  type Batch, type BatchEvent, batchEvent, checkTopic, type FileExpectations, publisherFilter, unexpectedPublisher,
+} from './batch.js';
 import type { Chain } from './chain.js';
 import type { Cluster, Witness } from './cluster.js';
 import {
-  type AppendOnly, appendOnlyOf, checkComplete, Deletions, isUnconfirmed, type Slots, witnessesAhead,
+  ageThatAllows, type AppendOnly, appendOnlyOf, checkComplete, confirmedEnd, Deletions, type Slots, witnessesAhead,
 } from './completeness.js';
+import { Cuts, type ExportedOrder } from './cuts.js';
+import { isSigned } from './ed25519.js';
 import { check } from './errors.js';
 import { Input, type Source } from './input.js';
-import { type Order, orderCheck, type OrderProof, positionIn, readOrderProof } from './order.js';
-import type { Reader } from './reader.js';
+import { max, min } from './losses.js';
+import { orderCheck } from './order.js';
 import { RecordReader, type VerifiedRecord } from './records.js';
 import type { Round } from './round.js';
 import { type Incarnation, isBelow, type Link, slotName, type Statement } from './statement.js';
+import { invalid, judge, type Verdict } from './verdict.js';
 
 const roundsMax = 8;
 
-/** What the last round of heads proves (H2). */
+/** What the heads say (H2). The report's verdict draws the conclusion. */
 export interface Completeness {
-  /** There is no restore, no purge, no deletion that the file lacks, no witness ahead and no unconfirmed stream. */
+  /** Whether that verdict is `whole`. */
   whole: boolean;
-  /** The file has all that every correct witness stored at this time, except for what is deleted or unconfirmed. */
+  /** The file has all that every correct witness stored at this time, except for what is deleted. */
   asOf: Date;
-  /** All batches but the `undated` ones existed by this time. */
+  /** All batches but the `unconfirmed` ones existed by this time. */
   existedBy: Date;
-  undated: Slots[];
-  /** Streams that only a retired committee vouches for. Stolen keys could have made them, or a witness lags. */
+  /** Batches that too few heads name. Other readers may never get them. */
   unconfirmed: Slots[];
   epoch: number;
   witnesses: Witness[];
@@ -38,15 +42,8 @@ export interface Completeness {
   appendOnly: AppendOnly | undefined;
 }
 
-/** The order of an export's batches, with its latest orderers. */
-export interface ExportedOrder extends Order {
-  firstBatch: number;
-  lastBatch: number;
-  /** The positions between those that the file lacks. Only a file with heads can lack any. */
-  missingBatches: number;
-}
-
 export interface ExportReport {
+  verdict: Verdict;
   /** Nobody has signed this if the file has neither batches nor heads. */
   topic: string;
   batches: number;
@@ -56,7 +53,8 @@ export interface ExportReport {
   latestEpoch: number;
   /** The epochs in which the cluster was restored from backups. Messages from before them may be missing. */
   restores: number[];
-  streams: (Slots & { counter: bigint; messages: number })[];
+  /** Unless a stream is `signed` by its publisher, only the witnesses say who wrote it. */
+  streams: (Slots & { counter: bigint; messages: number; signed: boolean })[];
   /** Streams that continue after a batch which the file lacks. */
   outsideLinks: { stream: string; target: string; sequence: bigint }[];
   /** Without it, whole streams and the first and last batches of each can have been left out. */
@@ -67,7 +65,7 @@ export interface ExportReport {
 
 export type ExportEvent = BatchEvent | { kind: 'end'; report: ExportReport };
 
-/** Verifies an export as it arrives. Each batch is certified, but only the event `end` says that the file is valid. */
+/** Verifies an export as it arrives. Each batch is certified, but only the event `end` has the verdict. */
 export async function* readExport(
   cluster: Cluster, source: Source, options: FileExpectations = {},
 ): AsyncGenerator<ExportEvent, void> {
@@ -76,17 +74,22 @@ export async function* readExport(
   const input = new Input(source);
   try {
     const records = await RecordReader.open(cluster, cluster.chain, input);
+    checkTopic(records.topic, options);
     const audit = new Audit();
+    let stranger: string | undefined;
     for (let record = await records.next(); record.kind !== 'end'; record = await records.next()) {
-      if (record.kind === 'order') await audit.addCut(cluster, records.topic, record.reader);
-      else audit.add(record);
+      if (record.kind === 'order') await audit.cuts.add(cluster, records.topic, record.reader, audit.batches);
+      else await audit.add(record);
       if (record.kind !== 'batch') continue;
       checkOrder(records.topic, record.batch.order);
+      if (!isExpected(record.batch.publisher)) stranger ??= record.batch.publisher;
       yield batchEvent(record.batch, isExpected);
     }
     check(await input.atEnd(), 'malformed', 'The export has data after its end.');
     const report = audit.finish(records.topic, records.chain);
     check(options.order === undefined || report.order, 'unexpected', 'The file proves no position in an order.');
+    if (stranger) report.verdict = invalid(unexpectedPublisher(stranger));
+    if (report.completeness) report.completeness.whole = report.verdict.kind === 'whole';
     yield { kind: 'end', report };
   } finally {
     await input.close();
@@ -102,6 +105,11 @@ interface Stream {
   digest: string | undefined;
   epoch: number;
   messages: number;
+  /** The last batch's statement, until the table of contents has come. */
+  statement?: Uint8Array;
+  signed?: boolean;
+  /** For each epoch, the slot below which its rounds confirm the stream. */
+  confirmed?: Map<number, bigint>;
 }
 
 /** Checks that the verified records of one export are in order, and that none is missing. */
@@ -116,17 +124,17 @@ class Audit {
   private readonly listed = new Set<string>();
   private readonly targets = new Set<string>();
   private readonly omitted = new Set<string>();
-  private readonly rounds: Round[] = [];
-  private deletedBy = 0;
-  private batches = 0;
+  /** What each epoch's rounds show to be deleted. */
+  private readonly deletionsIn = new Map<number, Deletions>();
+  private rounds = 0;
   private closingRound: Round | undefined;
-  private proof: OrderProof | undefined;
-  private positions: { firstBatch: number; lastBatch: number } | undefined;
+  readonly cuts = new Cuts();
+  batches = 0;
 
-  add(record: VerifiedRecord): void {
+  async add(record: VerifiedRecord): Promise<void> {
     if (record.kind === 'batch') {
       this.addBatch(record.batch, record.statement);
-      if (this.proof) this.place(this.proof, record.batch, record.statement);
+      this.cuts.place(record.batch, record.statement);
     } else if (record.kind === 'round') {
       this.addRound(record.round);
     } else if (record.kind === 'contents') {
@@ -134,6 +142,10 @@ class Audit {
       check(held?.first === record.first && held.next === record.last + 1n && !this.listed.has(record.stream), 'gap',
         "The export's table of contents does not match its batches.");
       this.listed.add(record.stream);
+      held.signed = record.signature.length > 0;
+      check(!held.signed || await isSigned(held.publisher, held.statement!, record.signature), 'altered',
+        `The publisher's signature of ${slotName(record.stream, record.last)} is invalid.`);
+      held.statement = undefined;
     } else if (record.kind === 'omitted') {
       const slot = `${record.stream}:${record.last}`;
       check(record.first === 0n && this.targets.has(slot), 'malformed', 'The export omits what no link names.');
@@ -141,38 +153,21 @@ class Audit {
     }
   }
 
-  async addCut(cluster: Cluster, topic: string, reader: Reader): Promise<void> {
-    check(this.proof || this.batches === 0, 'order', 'The export has batches before the first proof of its order.');
-    const proof = await readOrderProof(cluster, topic, reader, this.proof);
-    reader.end();
-    if (this.proof) {
-      const { height, digest, end } = this.proof.cut;
-      const { cut } = proof;
-      const follows = cut.height === height + 1n
-        ? cut.previous === digest && cut.first === end
-        : cut.height > height && cut.first >= end;
-      check(follows, 'order', 'A cut of the order does not follow the one before it.');
-    }
-    this.proof = proof;
-  }
-
-  private place(proof: OrderProof, batch: Batch, statement: Statement): void {
-    const position = positionIn(proof, statement);
-    check(position > (this.positions?.lastBatch ?? -1), 'order',
-      `The export has ${slotName(batch.stream, batch.sequence)} later than the order has it.`);
-    this.positions = { firstBatch: this.positions?.firstBatch ?? position, lastBatch: position };
-    batch.order = proof.order;
-    batch.orderPosition = position;
-  }
-
   private addRound(round: Round): void {
-    this.rounds.push(round);
-    check(this.rounds.length <= roundsMax, 'too-large', 'The export has more than eight rounds of heads.');
+    check(++this.rounds <= roundsMax, 'too-large', 'The export has more than eight rounds of heads.');
+    for (const [stream, held] of this.streams) {
+      const end = confirmedEnd(round, stream, held);
+      held.confirmed ??= new Map();
+      held.confirmed.set(round.epoch, max(end, held.confirmed.get(round.epoch) ?? 0n));
+    }
+    const own = this.deletionsIn.get(round.epoch) ?? new Deletions();
+    own.add(round);
+    this.deletionsIn.set(round.epoch, own);
     // Otherwise retired keys could excuse a gap in an export that the present committee seems to vouch for.
-    const counted = this.rounds.filter(other => other.epoch >= round.epoch);
     this.deletions = new Deletions();
-    for (const other of counted) this.deletions.add(other);
-    this.deletedBy = Math.max(...counted.map(other => other.latest));
+    for (const [epoch, deletions] of this.deletionsIn) {
+      if (epoch >= round.epoch) this.deletions.merge(deletions);
+    }
     if (round.complete) checkComplete(round, this.deletions, this.streams);
     this.closingRound = round.complete ? round : undefined;
   }
@@ -180,7 +175,7 @@ class Audit {
   private addBatch({ stream, epoch }: Batch, statement: Statement): void {
     const { publisher, incarnation, link, sequence, previous } = statement;
     const name = slotName(stream, sequence);
-    const held = this.streams.get(stream)
+    const held: Stream = this.streams.get(stream)
       ?? { publisher, incarnation, link, first: sequence, next: sequence, digest: previous, epoch, messages: 0 };
     check(!this.listed.has(stream), 'order', `The table of contents lacks ${name}.`);
     check(sequence >= held.next, 'order', `The export has ${name} twice or too late.`);
@@ -195,6 +190,8 @@ class Audit {
     if (sequence === 0n && (!earliest || isBelow(incarnation, earliest))) this.earliest.set(publisher, incarnation);
     held.next = sequence + 1n;
     held.digest = statement.digest;
+    // A copy, or each stream would keep its whole proof in memory.
+    held.statement = statement.bytes.slice();
     held.epoch = epoch;
     held.messages += statement.messageCount;
     this.streams.set(stream, held);
@@ -205,11 +202,11 @@ class Audit {
 
   finish(topic: string, chain: Chain): ExportReport {
     check(this.listed.size === this.streams.size, 'gap', "The export's table of contents lacks a stream.");
-    check(this.rounds.length === 0 || this.closingRound, 'incomplete',
-      'The export does not end with a complete round.');
-    const streams = [...this.streams].map(([stream, { publisher, incarnation, first, next, messages }]) =>
-      ({ stream, publisher, counter: incarnation.counter, first, last: next - 1n, messages }));
-    return {
+    const round = this.closingRound;
+    check(this.rounds === 0 || round, 'incomplete', 'The export does not end with a complete round.');
+    const streams = [...this.streams].map(([stream, { publisher, incarnation, first, next, messages, signed }]) =>
+      ({ stream, publisher, counter: incarnation.counter, first, last: next - 1n, messages, signed: signed === true }));
+    const details = {
       topic, streams,
       latestEpoch: chain.epoch,
       restores: [...chain.restores],
@@ -217,17 +214,39 @@ class Audit {
       messages: streams.reduce((sum, stream) => sum + stream.messages, 0),
       epochs: [...this.epochs].sort((a, b) => a - b),
       outsideLinks: this.checkLinks(chain),
-      completeness: this.closingRound && this.completeness(chain, this.closingRound),
-      order: this.checkPositions(),
+      completeness: round && this.completeness(chain, round),
+      order: this.cuts.finish(this.batches),
     };
+    check(!details.order?.missingBatches || round, 'gap',
+      'The export lacks batches within its order, and has no heads.');
+    return { verdict: this.judge(chain, details), ...details };
   }
 
-  private checkPositions(): ExportedOrder | undefined {
-    if (!this.proof || !this.positions) return undefined;
-    const missingBatches = this.positions.lastBatch - this.positions.firstBatch + 1 - this.batches;
-    check(missingBatches === 0 || this.closingRound, 'gap',
-      'The export lacks batches within its order, and has no heads.');
-    return { ...this.proof.order, ...this.positions, missingBatches };
+  private judge(chain: Chain, { topic, completeness: heads, order, outsideLinks }: Omit<ExportReport, 'verdict'>) {
+    const { deletions, closingRound } = this;
+    const deleted = heads?.deleted.map(slots => slots.stream) ?? [];
+    const deletedAfter = closingRound && ageThatAllows(chain, closingRound, deletions, deleted);
+    const isRestored = chain.restores.length > 0;
+    const isPurged = deletions.purgeCounter > 0n;
+    const startsLate = [...this.streams].some(([stream, { first, incarnation }]) =>
+      first > 0n && !deletions.has(stream, incarnation.counter, first - 1n));
+    const linksOut = outsideLinks.map(({ stream }) => this.streams.get(stream)!.link!).some(link =>
+      !deletions.has(link.stream, link.incarnation.counter, link.sequence)
+      && !chain.isClosed(link.incarnation.counter));
+    return judge({
+      source: 'file', topic, asOf: heads?.asOf, isRestored, deletedAfter,
+      applies: {
+        'no-heads': !heads,
+        'late-start': startsLate || linksOut,
+        'unconfirmed': heads && heads.unconfirmed.length > 0,
+        'disputed': heads && heads.witnessesAhead.length > 0,
+        'retired': heads && heads.epoch < chain.epoch,
+        'purged': isPurged,
+        'deleted': deleted.length > 0 && deletedAfter === undefined,
+        'missing-positions': order && order.missingBatches > 0 && !isRestored && !isPurged && deleted.length === 0,
+        'former-orderers': this.cuts.restsOnFormerOrderers,
+      },
+    });
   }
 
   private checkLinks(chain: Chain): ExportReport['outsideLinks'] {
@@ -251,32 +270,22 @@ class Audit {
     const deleted: Slots[] = [];
     for (const [stream, { floor, publisher }] of this.deletions.floors) {
       const { first = floor, next = floor } = this.streams.get(stream) ?? {};
-      if (first > 0n) deleted.push({ stream, publisher, first: 0n, last: (first < floor ? first : floor) - 1n });
+      if (first > 0n) deleted.push({ stream, publisher, first: 0n, last: min(first, floor) - 1n });
       if (next < floor) deleted.push({ stream, publisher, first: next, last: floor - 1n });
     }
-    const undated: Slots[] = [];
     const unconfirmed: Slots[] = [];
-    for (const [stream, held] of this.streams) {
-      const { publisher, first, next } = held;
-      const slots = { stream, publisher, first, last: next - 1n };
-      const end = round.streams.get(stream)?.namedEnd ?? 0n;
-      if (isUnconfirmed(round, stream, held)) {
-        unconfirmed.push(slots);
-        undated.push(slots);
-      } else if (end < next) {
-        undated.push({ ...slots, first: first > end ? first : end });
-      }
+    for (const [stream, { publisher, first, next, confirmed }] of this.streams) {
+      const ends = [...confirmed ?? []].filter(([epoch]) => epoch >= round.epoch).map(([, end]) => end);
+      const from = ends.reduce(max, first);
+      if (from < next) unconfirmed.push({ stream, publisher, first: from, last: next - 1n });
     }
-    const { purgeCounter } = this.deletions;
+    const { purgeCounter, shownAt } = this.deletions;
     const counters = Array.from(this.streams.values(), held => held.incarnation.counter);
-    const ahead = witnessesAhead(round, this.deletions, this.streams);
     return {
-      whole: chain.restores.length === 0 && purgeCounter === 0n && deleted.length === 0
-        && ahead.length === 0 && unconfirmed.length === 0,
-      asOf: new Date(round.earliest), existedBy: new Date(round.latest), undated, unconfirmed, deleted, purgeCounter,
-      epoch: round.epoch, witnesses: round.witnesses, appendOnly: appendOnlyOf(chain, round, this.deletions, counters),
-      deletedBy: new Date(this.deletedBy),
-      witnessesAhead: ahead,
+      whole: false, asOf: new Date(round.earliest), existedBy: new Date(shownAt), deletedBy: new Date(shownAt),
+      epoch: round.epoch, witnesses: round.witnesses, unconfirmed, deleted, purgeCounter,
+      appendOnly: appendOnlyOf(chain, round, this.deletions, counters),
+      witnessesAhead: witnessesAhead(round, this.deletions, this.streams),
     };
   }
 }

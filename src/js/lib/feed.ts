@@ -1,7 +1,7 @@
 import { type Batch, type BatchEvent, batchEvent, type PublisherFilter } from './batch.js';
 import type { Witness } from './cluster.js';
 import {
-  type AppendOnly, appendOnlyOf, checkComplete, Deletions, isUnconfirmed, type Slots, witnessesAhead,
+  ageThatAllows, type AppendOnly, appendOnlyOf, checkComplete, confirmedEnd, Deletions, type Slots, witnessesAhead,
 } from './completeness.js';
 import type { Cursor, Position } from './cursor.js';
 import { check } from './errors.js';
@@ -9,6 +9,12 @@ import { Losses, max, min, type Span } from './losses.js';
 import type { VerifiedRecord } from './records.js';
 import { lacksFrom, type Round } from './round.js';
 import { type Link, slotName, type Statement } from './statement.js';
+import { judge, type Verdict } from './verdict.js';
+
+const waitingBytesMax = 64 * 1024 * 1024;
+/** About what a batch and each of its messages take in memory, beside the body. */
+const batchOverhead = 2048;
+const messageOverhead = 128;
 
 export type FeedEvent =
   | BatchEvent
@@ -18,6 +24,7 @@ export type FeedEvent =
   | { kind: 'lost'; stream: string; first: bigint; last: bigint }
   | {
     kind: 'complete';
+    verdict: Verdict;
     asOf: Date;
     epoch: number;
     witnesses: Witness[];
@@ -25,14 +32,28 @@ export type FeedEvent =
     appendOnly: AppendOnly | undefined;
   };
 
+interface Waiting {
+  batch: Batch;
+  statement: Statement;
+}
+
+function costOf({ statement }: Waiting): number {
+  return batchOverhead + statement.bodyLength + messageOverhead * statement.messageCount;
+}
+
 /**
  * Applies the verified records of one connection to a cursor (R2). The cursor moves right before each event, so a
- * saved one never skips an event that the application has not seen.
+ * saved one never skips an event that the application has not seen. A batch waits until f + 1 heads reach its slot
+ * (H2), because a publisher and one witness can make a certificate that no other reader will ever get.
  */
 export class Feed {
   private readonly deletions: Deletions;
   private latestRound: Round | undefined;
-  /** The batch that kept the last complete round from counting, as a name for messages. */
+  private waiting: Waiting[] = [];
+  private waitingBytes = 0;
+  /** The lowest waiting slot of each stream. */
+  private readonly waitsFrom = new Map<string, bigint>();
+  /** The batch of a retired committee that kept the last complete round from counting, as a name for messages. */
   unconfirmed: string | undefined;
   /** The same for a lost batch that no restore explains. */
   lost: string | undefined;
@@ -45,7 +66,7 @@ export class Feed {
     check(!['contents', 'omitted', 'end'].includes(record.kind), 'malformed', 'The feed has the end of an export.');
     check(record.kind !== 'order', 'malformed', 'The feed has a proof of an order, which only exports have.');
     yield* this.reportRestores();
-    if (record.kind === 'batch') yield* this.addBatch(record.batch, record.statement);
+    if (record.kind === 'batch') yield* this.offer(record);
     // A thief of retired keys could declare everything deleted or complete, so only the latest committee counts.
     if (record.kind === 'round' && record.round.epoch === this.cursor.chain.epoch) yield* this.addRound(record.round);
   }
@@ -56,6 +77,31 @@ export class Feed {
       cursor.restoresReported++;
       yield { kind: 'restored', epoch };
     }
+  }
+
+  private *offer(next: Waiting): Generator<FeedEvent, void> {
+    const { batch, statement } = next;
+    if (!this.mustWait(next)) return yield* this.addBatch(batch, statement);
+    // The cluster's limits may allow a batch that is larger than the bound, so a single one always fits.
+    check(this.waitingBytes <= waitingBytesMax, 'too-large', 'The relay sends too many batches that no heads name.');
+    this.waiting.push(next);
+    this.waitingBytes += costOf(next);
+    if (!this.waitsFrom.has(batch.stream)) this.waitsFrom.set(batch.stream, batch.sequence);
+  }
+
+  private mustWait({ batch: { stream, sequence, counter }, statement: { link } }: Waiting): boolean {
+    if (this.deletions.isPurged(counter)) return false;
+    const round = this.latestRound?.epoch === this.cursor.chain.epoch ? this.latestRound : undefined;
+    if (sequence >= (round?.streams.get(stream)?.namedEnd ?? 0n) || this.waitsFrom.has(stream)) return true;
+    return link !== undefined && this.dueBefore(link, counter) > (this.waitsFrom.get(link.stream) ?? Infinity);
+  }
+
+  private *offerWaiting(): Generator<FeedEvent, void> {
+    const { waiting } = this;
+    this.waiting = [];
+    this.waitingBytes = 0;
+    this.waitsFrom.clear();
+    for (const next of waiting) yield* this.offer(next);
   }
 
   private *addBatch(batch: Batch, { incarnation: { counter }, link, previous }: Statement): Generator<FeedEvent, void> {
@@ -107,8 +153,11 @@ export class Feed {
       }
       yield { kind: 'purged', counter: cursor.purgeCounter };
     }
+    yield* this.offerWaiting();
     yield* this.reportLosses(round);
     if (!round.complete) return;
+    // The relay has sent such a batch, so it has left out nothing.
+    if ([...this.waitsFrom].some(([stream, first]) => first < (round.streams.get(stream)?.end ?? 0n))) return;
     checkComplete(round, deletions, cursor.streams);
     this.unconfirmed = this.findUnconfirmed(round);
     this.lost = this.findLost(round);
@@ -119,7 +168,22 @@ export class Feed {
     const counters = Array.from(cursor.streams.values(), held => held.counter);
     const appendOnly = appendOnlyOf(cursor.chain, round, deletions, counters);
     const ahead = witnessesAhead(round, deletions, cursor.streams);
-    yield { kind: 'complete', asOf: new Date(round.earliest), epoch, witnesses, witnessesAhead: ahead, appendOnly };
+    const asOf = new Date(round.earliest);
+    const verdict = this.judge(round, asOf, ahead.length > 0);
+    yield { kind: 'complete', verdict, asOf, epoch, witnesses, witnessesAhead: ahead, appendOnly };
+  }
+
+  /** A cursor does not say what it has skipped, so each deletion counts. */
+  private judge(round: Round, asOf: Date, disputed: boolean): Verdict {
+    const { cursor: { chain, topic }, deletions } = this;
+    const deleted = [...deletions.floors.keys()];
+    const deletedAfter = ageThatAllows(chain, round, deletions, deleted);
+    return judge({
+      source: 'feed', topic, asOf, deletedAfter, isRestored: chain.restores.length > 0,
+      applies: {
+        disputed, purged: deletions.purgeCounter > 0n, deleted: deleted.length > 0 && deletedAfter === undefined,
+      },
+    });
   }
 
   /** The slots below the reader's position that the round lacks and that are not deleted. */
@@ -160,7 +224,9 @@ export class Feed {
       // No round will ever confirm what a restore has lost.
       if (isLost && this.cursor.chain.isClosed(held.counter)) continue;
       const isDeleted = held.digest === undefined || this.deletions.has(stream, held.counter, last);
-      if (!isDeleted && isUnconfirmed(round, stream, held)) return slotName(stream, last);
+      // A batch of the round's own epoch was delivered only when heads had named it.
+      const isConfirmed = held.epoch >= round.epoch || confirmedEnd(round, stream, held) === held.next;
+      if (!isDeleted && !isConfirmed) return slotName(stream, last);
     }
     return undefined;
   }

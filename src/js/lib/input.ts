@@ -4,6 +4,11 @@ import { check } from './errors.js';
 /** Bytes in memory, a browser's File, the body of a response, or a stream of Node. */
 export type Source = Uint8Array | ArrayBuffer | Blob | ReadableStream<Uint8Array> | AsyncIterable<Uint8Array>;
 
+function bytesOf(piece: Uint8Array): Uint8Array {
+  check(ArrayBuffer.isView(piece), 'settings', 'The stream must give bytes, and not text.');
+  return piece;
+}
+
 export async function* piecesOf(source: Source): AsyncGenerator<Uint8Array, void> {
   check(typeof source === 'object' && source !== null, 'settings', 'Pass bytes, a Blob or a stream of bytes.');
   if (ArrayBuffer.isView(source)) {
@@ -16,12 +21,12 @@ export async function* piecesOf(source: Source): AsyncGenerator<Uint8Array, void
     // Not every browser can iterate over a stream.
     const reader = source.getReader();
     try {
-      for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
+      for (let next = await reader.read(); !next.done; next = await reader.read()) yield bytesOf(next.value);
     } finally {
       await reader.cancel().catch(() => undefined);
     }
   } else {
-    yield* source;
+    for await (const piece of source) yield bytesOf(piece);
   }
 }
 
@@ -38,7 +43,6 @@ export class Input {
     while (this.piece.length === 0) {
       const next = await this.pieces.next();
       if (next.done) return true;
-      check(ArrayBuffer.isView(next.value), 'settings', 'The stream must give bytes, and not text.');
       this.piece = next.value;
     }
     return false;

@@ -29,10 +29,12 @@ export interface Order {
 }
 
 type Votes = ReturnType<typeof readVotes>;
-type Cut = Awaited<ReturnType<typeof readVotedCut>>;
+export type Cut = Awaited<ReturnType<typeof readVotedCut>>;
 
 export interface OrderProof {
   order: Order;
+  /** The orderers of each charter so far. */
+  charters: string[][];
   replacements: Cut[];
   cut: Cut;
 }
@@ -127,6 +129,7 @@ export async function readOrderProof(
   const known = earlier?.replacements ?? [];
   check(count >= known.length, 'order', 'The export goes back to former orderers.');
   const replacements: Cut[] = [];
+  const charters = [orderers];
   for (;;) {
     const cut = await readVotedCut(reader, replacements.length);
     const proven = known[replacements.length];
@@ -134,10 +137,11 @@ export async function readOrderProof(
     check(cut.height > (replacements.at(-1)?.height ?? 0n), 'altered', "A cut is older than its orderers' charter.");
     if (!proven) await checkQuorum(id, orderers, cut.votes);
     if (replacements.length === count) {
-      return { order: { id, admin, orderers, replacements: count }, replacements, cut };
+      return { order: { id, admin, orderers, replacements: count }, charters, replacements, cut };
     }
     reader.require(cut.next, 'a replacement names no orderers');
     orderers = cut.next!;
+    charters.push(orderers);
     replacements.push(cut);
   }
 }

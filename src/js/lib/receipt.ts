@@ -1,4 +1,6 @@
-import { type Batch, type FileExpectations, makeBatch, publisherFilter } from './batch.js';
+import {
+  type Batch, checkTopic, type FileExpectations, makeBatch, publisherFilter, unexpectedPublisher,
+} from './batch.js';
 import { type Chunk, decodeChunks, readTable } from './body.js';
 import { hex } from './bytes.js';
 import { verifyRange } from './certificate.js';
@@ -64,7 +66,8 @@ export async function* readReceipts(
       check(length + 4 <= receiptBytesMax, 'too-large', 'This is not a receipt, or it is larger than 32 MiB.');
       const read = await readReceipt(cluster, chain, await input.take(length));
       const { receipt } = read;
-      check(isExpected(receipt.publisher), 'unexpected', `The publisher ${receipt.publisher} is not an expected one.`);
+      checkTopic(receipt.topic, options);
+      if (!isExpected(receipt.publisher)) throw unexpectedPublisher(receipt.publisher);
       checkOrder(receipt.topic, receipt.order);
       seen.add(receipt);
       chain = read.chain;

@@ -22,7 +22,8 @@ export type VerifiedRecord =
   | { kind: 'round'; round: Round }
   /** It is not verified yet, because that takes the export's earlier proofs of the order. */
   | { kind: 'order'; reader: Reader }
-  | { kind: 'contents' | 'omitted'; stream: string; first: bigint; last: bigint }
+  /** The publisher's signature of the last batch is not verified yet, and is empty if the record has none. */
+  | { kind: 'contents' | 'omitted'; stream: string; first: bigint; last: bigint; signature: Uint8Array }
   | { kind: 'proof' | 'chain' | 'entries' | 'head' | 'end' };
 
 /** Tells an export from a file of receipts by its first eight bytes. */
@@ -39,12 +40,14 @@ export class RecordReader {
 
   private constructor(
     private readonly cluster: Cluster, private readonly input: Input, readonly topic: string, public chain: Chain,
+    version: number,
   ) {
     this.rounds = new RoundReader(cluster, topic);
     this.bytesMax = {
       proof: 4 + certificateBytesMax + cluster.limits.windowSlots * (4 + statementBytesMax),
       batch: 48 + cluster.limits.batchBytesMax,
-      contents: 48, end: 0, chain: chainBytesMax, omitted: 48, entries: 4096 * entryBytes, head: headBytesMax, round: 1,
+      contents: version === 1 ? 48 : 48 + 64,
+      end: 0, chain: chainBytesMax, omitted: 48, entries: 4096 * entryBytes, head: headBytesMax, round: 1,
       order: orderProofBytesMax,
     };
   }
@@ -52,10 +55,11 @@ export class RecordReader {
   static async open(cluster: Cluster, chain: Chain, input: Input): Promise<RecordReader> {
     check(isExport(await input.take(8)), 'malformed', 'This is not an export or a feed.');
     const header = new Reader(await input.take(34), 'The header');
-    check(header.u8() === 1, 'unsupported', 'The export has an unknown version.');
+    const version = header.u8();
+    check(version === 1 || version === 2, 'unsupported', 'The export is damaged, or was written by a newer version.');
     check(header.id() === cluster.id, 'wrong-cluster', 'The data is of another cluster than this cluster.yaml.');
     const name = await input.take(header.u8());
-    return new RecordReader(cluster, input, new Reader(name, 'The header').topic(name.length), chain);
+    return new RecordReader(cluster, input, new Reader(name, 'The header').topic(name.length), chain, version);
   }
 
   /** `onBatchBytes` hears how much of a batch record has arrived. */
@@ -78,7 +82,8 @@ export class RecordReader {
         return { kind, reader };
       case 'contents':
       case 'omitted':
-        return { kind, stream: reader.id(), first: reader.u64(), last: reader.u64() };
+        reader.require(length === 48 || length === 48 + 64, 'it has a wrong length');
+        return { kind, stream: reader.id(), first: reader.u64(), last: reader.u64(), signature: content.subarray(48) };
       case 'proof':
         await this.readProof(reader);
         break;

@@ -23,6 +23,8 @@ export interface Link {
 
 /** A well-formed batch statement of this cluster. It proves nothing until a certificate covers it. */
 export interface Statement {
+  /** What its publisher has signed. */
+  bytes: Uint8Array;
   digest: string;
   publisher: string;
   topic: string;
@@ -90,7 +92,7 @@ export async function readStatement(cluster: Cluster, bytes: Uint8Array): Promis
     reader.require(counter === 0n && random === 0n && ancestor.sequence === 0n, 'it has the fields of no link');
   }
   return {
-    digest: await digestOf(bytes), publisher, topic, incarnation, sequence, link,
+    bytes, digest: await digestOf(bytes), publisher, topic, incarnation, sequence, link,
     previous: kind === 1 ? ancestor.digest : undefined,
     bodyRoot, chunkCount, messageCount, bodyLength, encoding: flags & 127, possibleRepeat: flags >= 128,
   };

@@ -1,9 +1,10 @@
-// Verifies a file, and says in plain words what it proves.
+// Verifies a file, and gives the details of its verdict in plain words.
 import {
-  type Batch, type Cluster, type Completeness, type ExportReport, isExport, type Message, type Order, readExport,
-  readReceipts, textOf, type Witness,
+  type Batch, type Cluster, type Completeness, type ExportReport, type FileExpectations, type FileVerdict, type Message,
+  type Names, type Order, type Receipt, textOf, verify, type Witness,
 } from '../lib/index.js';
-import { count, duration, firstOf, quoted, slots, time, witness } from './words.js';
+import { count, duration, time, topicName } from '../lib/words.js';
+import { firstOf, quoted, slots, witness } from './words.js';
 
 const messagesShownMax = 200;
 const charactersShownMax = 10_000;
@@ -34,12 +35,16 @@ function lastChange(latestEpoch: number, restores: number[]): number {
   return epoch;
 }
 
+interface SeenOrder {
+  topic: string;
+  order: Order;
+  first: number;
+  last: number;
+  charters: Set<string>;
+}
+
 export class Findings {
-  title = '';
-  /** Stands right below the title. */
-  warning = '';
-  /** The file is valid, but is not known to be the topic's whole history. */
-  partial = false;
+  verdict!: FileVerdict;
   messages = 0;
   readonly proven: string[] = [];
   readonly unproven: string[] = [];
@@ -48,23 +53,38 @@ export class Findings {
   private readonly sources = new Map<string, number>();
   private readonly signers = new Map<number, Witness>();
   private readonly epochs = new Set<number>();
-  private readonly orders = new Map<string, { topic: string; order: Order; first: number; last: number }>();
+  private readonly orders = new Map<string, SeenOrder>();
   private unordered = 0;
   private opaque = 0;
   private repeats = 0;
+  private readonly receipts = {
+    dated: 0, existedBy: new Date(0), intact: true, latestEpoch: 0, restores: [] as number[], timestampEpoch: Infinity,
+  };
 
   private constructor(
-    private readonly cluster: Cluster, private readonly expected: { order?: string },
-    private readonly onProgress: (messages: number) => void,
+    private readonly cluster: Cluster, private readonly names: Names | undefined,
+    private readonly expected: FileExpectations, private readonly onProgress: (messages: number) => void,
   ) {}
 
   static async of(
-    cluster: Cluster, file: Blob, order: string | undefined, onProgress: (messages: number) => void,
+    cluster: Cluster, names: Names | undefined, file: Blob, expected: FileExpectations,
+    onProgress: (messages: number) => void,
   ): Promise<Findings> {
-    const findings = new Findings(cluster, { order }, onProgress);
-    if (isExport(new Uint8Array(await file.slice(0, 8).arrayBuffer()))) await findings.readExport(file);
-    else await findings.readReceipts(file);
+    const findings = new Findings(cluster, names, expected, onProgress);
+    const verdict = await verify(cluster, file, {
+      ...expected, onBatch: batch => findings.addBatch(batch), onReceipt: receipt => findings.addReceipt(receipt),
+    });
+    findings.verdict = verdict;
+    if (verdict.report) findings.describeExport(verdict.report);
+    if (verdict.kind === 'valid') findings.describeReceipts();
     return findings;
+  }
+
+  private nameOf(key: string): string | undefined {
+    const listed = this.cluster.nameOf(key);
+    const { names = [], retired = false } = this.names?.keys.get(key) ?? {};
+    const all = [...listed === undefined ? [] : [listed], ...names].map(quoted).join(' alias ');
+    return all === '' ? undefined : `${all}${retired ? ' (a retired key)' : ''}`;
   }
 
   private addSigners({ epoch, witnesses }: { epoch: number; witnesses: Witness[] }): void {
@@ -73,14 +93,14 @@ export class Findings {
   }
 
   private addBatch(batch: Batch): void {
-    const name = this.cluster.nameOf(batch.publisher);
-    const source = `in the topic ${quoted(batch.topic)} from the key ${batch.publisher}, which cluster.yaml `
-      + (name === undefined ? 'does not name' : `calls ${quoted(name)}`);
+    const name = this.nameOf(batch.publisher);
+    const source = `in the topic ${topicName(batch.topic)} from `
+      + (name === undefined ? `the unnamed key ${batch.publisher}` : `${name}, whose key is ${batch.publisher}`);
     this.sources.set(source, (this.sources.get(source) ?? 0) + batch.messages.length);
     for (const message of batch.messages.slice(0, messagesShownMax - this.shown.length)) {
       const subject = message.kind !== 'unreadable' && message.subject ? `, subject ${quoted(message.subject)}` : '';
-      const place = batch.order ? `Position ${batch.orderPosition}:${message.position}. ` : '';
-      const label = `${place}From ${name === undefined ? batch.publisher : quoted(name)} in ${quoted(batch.topic)}: `
+      const place = batch.order ? `Position ${batch.orderPosition}:${message.position} of the order. ` : '';
+      const label = `${place}From ${name ?? batch.publisher} in ${quoted(batch.topic)}: `
         + `stream ${batch.stream.slice(0, 8)}, batch ${batch.sequence}, message ${message.position}${subject}`;
       this.shown.push({ label, ...preview(message) });
     }
@@ -97,32 +117,34 @@ export class Findings {
       this.unordered += messages.length;
       return;
     }
-    const known = this.orders.get(order.id) ?? { topic, order, first: orderPosition, last: orderPosition };
+    const known = this.orders.get(order.id)
+      ?? { topic, order, first: orderPosition, last: orderPosition, charters: new Set() };
+    known.charters.add(this.namesOf(order.orderers));
     if (order.replacements > known.order.replacements) known.order = order;
     known.first = Math.min(known.first, orderPosition);
     known.last = Math.max(known.last, orderPosition);
     this.orders.set(order.id, known);
   }
 
-  private async readReceipts(file: Blob): Promise<void> {
-    let dated = 0;
-    let existedBy = new Date(0);
-    let intact = true;
-    let latestEpoch = 0;
-    let restores: number[] = [];
-    let timestampEpoch = Infinity;
-    for await (const receipt of readReceipts(this.cluster, file, this.expected)) {
-      this.addBatch(receipt);
-      latestEpoch = receipt.latestEpoch;
-      restores = receipt.restores;
-      if (!receipt.publisherSignatureIntact) intact = false;
-      if (!receipt.timestamp) continue;
-      this.addSigners(receipt.timestamp);
-      timestampEpoch = Math.min(timestampEpoch, receipt.timestamp.epoch);
-      dated += receipt.messages.length;
-      if (receipt.timestamp.existedBy > existedBy) existedBy = receipt.timestamp.existedBy;
-    }
-    this.title = `Valid receipt for ${count(this.messages, 'message')}`;
+  private namesOf(keys: string[]): string {
+    return keys.map(key => this.nameOf(key) ?? key).join(', ');
+  }
+
+  private addReceipt(receipt: Receipt): void {
+    const { receipts } = this;
+    this.addBatch(receipt);
+    receipts.latestEpoch = receipt.latestEpoch;
+    receipts.restores = receipt.restores;
+    if (!receipt.publisherSignatureIntact) receipts.intact = false;
+    if (!receipt.timestamp) return;
+    this.addSigners(receipt.timestamp);
+    receipts.timestampEpoch = Math.min(receipts.timestampEpoch, receipt.timestamp.epoch);
+    receipts.dated += receipt.messages.length;
+    if (receipt.timestamp.existedBy > receipts.existedBy) receipts.existedBy = receipt.timestamp.existedBy;
+  }
+
+  private describeReceipts(): void {
+    const { dated, existedBy, intact, latestEpoch, restores, timestampEpoch } = this.receipts;
     if (dated > 0) this.proven.push(`${count(dated, 'message')} existed by ${time(existedBy)}, and may be older.`);
     if (dated < this.messages) {
       this.unproven.push(`There is no timestamp for ${count(this.messages - dated, 'message')}.`);
@@ -140,16 +162,8 @@ export class Findings {
     this.describeOrders();
   }
 
-  private async readExport(file: Blob): Promise<void> {
-    for await (const event of readExport(this.cluster, file, this.expected)) {
-      if (event.kind === 'batch') this.addBatch(event.batch);
-      if (event.kind === 'end') this.describeExport(event.report);
-    }
-  }
-
   private describeExport(report: ExportReport): void {
     const { completeness, streams, outsideLinks, order } = report;
-    this.title = `Valid export of ${count(this.messages, 'message')}`;
     if (streams.length > 0) {
       this.proven.push(`These batches are in their publishers' order and have no gaps: ${slots(streams)}.`);
     }
@@ -157,8 +171,6 @@ export class Findings {
       this.describeCompleteness(report, completeness);
       this.describePromise(report, completeness);
     } else {
-      this.partial = true;
-      this.title = streams.length > 0 ? `${this.title}, not proven complete` : 'Empty export, which proves nothing';
       this.unproven.push('The file may be incomplete, because the witnesses have signed no list of its contents. '
         + 'Whole streams, and the first or last batches of each, can have been left out.');
       this.unproven.push('It does not show when messages were published, whether any were deleted or purged, '
@@ -167,6 +179,11 @@ export class Findings {
     if (outsideLinks.length > 0) {
       this.unproven.push(`The file lacks the batches that came before ${count(outsideLinks.length, 'stream')}.`);
     }
+    if (streams.some(stream => !stream.signed)) {
+      this.unproven.push(`The file lacks the publisher's signature of ${slots(streams.filter(it => !it.signed))}, `
+        + 'so only the witnesses say who wrote that.');
+    }
+    if (order) this.orders.get(order.id)!.charters = new Set(order.charters.map(keys => this.namesOf(keys)));
     if (order?.missingBatches) {
       this.unproven.push(`The file lacks ${count(order.missingBatches, 'batch', 'batches')} within its order.`);
     }
@@ -180,16 +197,12 @@ export class Findings {
   }
 
   private describeOrders(): void {
-    for (const { topic, order, first, last } of this.orders.values()) {
+    for (const { topic, order, first, last, charters } of this.orders.values()) {
       const positions = first === last ? `the batch ${first}` : `batches from ${first} to ${last}`;
       this.proven.push(`The file has ${positions} in the order ${order.id} of the topic ${quoted(topic)}.`);
-      const names = order.orderers.map(key => {
-        const name = this.cluster.nameOf(key);
-        return name === undefined ? key : quoted(name);
-      });
-      const former = order.replacements === 0 ? ''
-        : ` The order has had ${count(order.replacements, 'replacement')}, and the same holds for its former orderers.`;
-      this.trust.push(`More than two thirds of the orderers must be honest: ${names.join(', ')}.${former}`);
+      for (const names of charters) {
+        this.trust.push(`These orderers have signed, and more than two thirds of them must be honest: ${names}.`);
+      }
       this.trust.push(this.expected.order
         ? `The order's id that you entered must be genuine. The key ${order.admin} has begun that order.`
         : `The key ${order.admin}, an admin of the topic's owner, has begun the order. An owner can begin several, so `
@@ -203,34 +216,20 @@ export class Findings {
   private describeRestores(restores: number[]): void {
     if (restores.length === 0) return;
     const epochs = new Intl.ListFormat('en').format(restores.map(epoch => `in epoch ${epoch}`));
-    this.warning = `The cluster was restored from backups ${epochs}, so messages from before that may be missing.`;
+    this.unproven.unshift(
+      `The cluster was restored from backups ${epochs}, so messages from before that may be missing.`);
   }
 
   private describeCompleteness(report: ExportReport, completeness: Completeness): void {
-    const { asOf, existedBy, undated, unconfirmed, deleted, purgeCounter, witnessesAhead, epoch } = completeness;
+    const { asOf, existedBy, unconfirmed, deleted, purgeCounter, witnessesAhead } = completeness;
     const hasDeletions = purgeCounter > 0n || deleted.length > 0;
-    const isRestored = report.restores.length > 0;
     this.addSigners(completeness);
-    this.partial = !completeness.whole || epoch < report.latestEpoch;
-    if (unconfirmed.length > 0 && isRestored) {
-      this.title += `, with ${count(unconfirmed.length, 'stream')} that the witnesses do not confirm`;
-      this.unproven.push(`The file may not be the topic's true history. Only signatures of an earlier epoch vouch for `
-        + `${slots(unconfirmed)}. A restore may have lost them, stolen keys may have made them, or a witness lagged.`);
-    } else if (unconfirmed.length > 0) {
-      this.title += `, with ${count(unconfirmed.length, 'stream')} that retired keys could have forged`;
-      this.unproven.push(`The file may not be the topic's true history. Only a retired committee vouches for `
-        + `${slots(unconfirmed)}. Stolen keys may have made them, or a witness lagged. Ask for a newer export.`);
-    } else {
-      const extent = witnessesAhead.length > 0 ? 'with all that every honest witness stored' : 'complete';
-      if (isRestored) this.title += `, which may lack earlier messages, as of ${time(asOf)}`;
-      else this.title += `, ${extent} as of ${time(asOf)}${hasDeletions ? ' except for deleted messages' : ''}`;
-      if (epoch < lastChange(report.latestEpoch, report.restores)) this.title += ', according to a retired committee';
-      this.proven.push(`The file has every message of the topic ${quoted(report.topic)} that all honest witnesses `
-        + `stored at ${time(asOf)}${hasDeletions ? ', except for the deleted ones' : ''}.`);
+    if (unconfirmed.length > 0) {
+      this.unproven.push(`Too few witnesses confirm ${slots(unconfirmed)}. That may be too new, or made for this file `
+        + 'only. Ask for a newer export.');
     }
     if (report.streams.length > unconfirmed.length) {
-      const except = undated.length > 0 ? `, except perhaps for ${slots(undated)}` : '';
-      this.proven.push(`Its messages existed by ${time(existedBy)}${except}.`);
+      this.proven.push(`${unconfirmed.length > 0 ? 'The other' : 'The'} messages existed by ${time(existedBy)}.`);
     }
     if (hasDeletions) this.proven.push(`The deletions happened by ${time(completeness.deletedBy)}.`);
     if (purgeCounter > 0n) {
@@ -276,6 +275,7 @@ export class Findings {
     const operators = signers.flatMap(signer => signer.operator ?? []);
     trust.push(`Your cluster.yaml must be genuine. Its cluster is ${quoted(cluster.name)}, with the id ${cluster.id}. `
       + 'Compare that id with the one that the operators have published.');
+    if (this.names) trust.push(`The names are those of the directory as of ${time(this.names.asOf)}.`);
     if (signers.length === 0) return;
     trust.push('More than two thirds of the witnesses must be honest and have correct clocks. '
       + `The file has signatures of ${signers.map(witness).join(', ')}.`);

@@ -1,14 +1,18 @@
+import { directoryTopic } from '../lib/directory.js';
 import { reasonOf } from '../lib/errors.js';
-import { BftError, Cluster } from '../lib/index.js';
+import { BftError, Cluster, isExport, type Names, readNames } from '../lib/index.js';
 import { normalKey } from '../lib/settings.js';
+import { count } from '../lib/words.js';
 import { Findings } from './findings.js';
-import { count, visible } from './words.js';
+import { visible } from './words.js';
 
-const roles = ['cluster', 'proof', 'committee'] as const;
+const roles = ['cluster', 'proof', 'directory', 'committee'] as const;
+const titles = { whole: 'Whole', partial: 'Partial', valid: 'Valid', invalid: 'Invalid. Do not rely on this file.' };
 type Role = typeof roles[number];
 
 const byId = (id: string) => document.getElementById(id)!;
 const picker = byId('files') as HTMLInputElement;
+const expectedTopic = byId('topic') as HTMLInputElement;
 const expectedOrder = byId('order') as HTMLInputElement;
 const chosen = new Map<Role, File>();
 let running = new AbortController();
@@ -29,8 +33,14 @@ function showVerdict(state: string, title: string, text = ''): void {
   add(verdict, 'p', text);
 }
 
-function showFindings({ partial, title, warning, proven, unproven, trust, shown, messages }: Findings): void {
-  showVerdict(partial ? 'partial' : 'valid', title, warning);
+function showFindings({ verdict, proven, unproven, trust, shown, messages }: Findings, cluster: Cluster): void {
+  if (verdict.error?.code === 'wrong-cluster') {
+    showVerdict('failed', 'Nothing was verified', 'The file and cluster.yaml are of different clusters, so one of them '
+      + `is the wrong one. This cluster.yaml has the id ${cluster.id}.`);
+    return;
+  }
+  showVerdict(verdict.kind, titles[verdict.kind], verdict.error?.message ?? verdict.summary);
+  if (verdict.kind === 'invalid') return;
   const details = byId('details');
   const lists = { 'What is proven': proven, 'What is not proven': unproven, 'What the proof relies on': trust };
   for (const [heading, items] of Object.entries(lists)) {
@@ -52,6 +62,9 @@ function showFindings({ partial, title, warning, proven, unproven, trust, shown,
 /** Only a file that is named like YAML can be the cluster, so a supposed proof never replaces the trusted keys. */
 async function roleOf(file: File): Promise<Role> {
   if (/\.ya?ml(\.txt)?$/i.test(file.name)) return 'cluster';
+  const header = new Uint8Array(await file.slice(0, 42 + directoryTopic.length).arrayBuffer());
+  const topic = header[41] === directoryTopic.length && new TextDecoder().decode(header.subarray(42));
+  if (isExport(header) && topic === directoryTopic) return 'directory';
   const start = await file.slice(0, 4096).text();
   return /^committee/i.test(file.name) && !start.includes('\0') ? 'committee' : 'proof';
 }
@@ -64,11 +77,18 @@ function readSmall(file: File): Promise<string> {
 async function choose(files: File[]): Promise<void> {
   const found = await Promise.all(files.map(roleOf));
   if (new Set(found).size < found.length) {
-    throw new Error('Choose one cluster.yaml, and one receipt or export. '
-      + 'For names from the directory, use `bft verify --directory`.');
+    throw new Error('Choose one cluster.yaml, one receipt or export, and at most one export of the directory.');
   }
   for (const [i, role] of found.entries()) chosen.set(role, files[i]!);
   for (const role of roles) byId(role).textContent = visible(chosen.get(role)?.name ?? '');
+}
+
+async function namesIn(cluster: Cluster, directory: File): Promise<Names> {
+  try {
+    return await readNames(cluster, directory);
+  } catch (cause) {
+    throw cause instanceof BftError ? new Error(`The directory cannot be used. ${cause.message}`, { cause }) : cause;
+  }
 }
 
 async function verify(files: File[]): Promise<void> {
@@ -76,39 +96,39 @@ async function verify(files: File[]): Promise<void> {
   running.abort();
   running = new AbortController();
   const { signal } = running;
-  let cluster: Cluster | undefined;
   showVerdict('busy', 'Verifying…');
   try {
     await choose(files);
     const order = expectedOrder.value.trim() || undefined;
     if (order && !normalKey(order)) throw new Error("An order's id has 64 hex digits. `bft order status` shows it.");
-    const [settings, proof, committee] = roles.map(role => chosen.get(role));
-    if (settings) cluster = await Cluster.parse(await readSmall(settings), committee && await readSmall(committee));
+    const [settings, proof, directory, committee] = roles.map(role => chosen.get(role));
+    const cluster = settings && await Cluster.parse(await readSmall(settings), committee && await readSmall(committee));
     signal.throwIfAborted();
     if (!cluster || !proof) {
       showVerdict('waiting', cluster ? 'Add a receipt or an export' : 'Add cluster.yaml');
       return;
     }
-    const findings = await Findings.of(cluster, proof, order, messages => {
+    const names = directory && await namesIn(cluster, directory);
+    const expected = { topic: expectedTopic.value || undefined, order };
+    const findings = await Findings.of(cluster, names, proof, expected, messages => {
       signal.throwIfAborted();
       byId('details').textContent = `${count(messages, 'message')} so far`;
     });
     signal.throwIfAborted();
-    showFindings(findings);
+    showFindings(findings, cluster);
   } catch (error) {
-    if (signal.aborted) return;
-    const isVerdict = cluster && error instanceof BftError && error.code !== 'unsupported';
-    const title = isVerdict ? 'Not valid. Do not rely on this file.' : 'Nothing was verified';
-    showVerdict('invalid', title, reasonOf(error));
+    if (!signal.aborted) showVerdict('failed', 'Nothing was verified', reasonOf(error));
   }
 }
 
 byId('pick').addEventListener('click', () => picker.click());
 byId('clear').addEventListener('click', () => {
   chosen.clear();
+  expectedTopic.value = '';
   expectedOrder.value = '';
   void verify([]);
 });
+expectedTopic.addEventListener('input', () => void verify([]));
 expectedOrder.addEventListener('input', () => void verify([]));
 picker.addEventListener('change', () => {
   void verify([...picker.files ?? []]);

@@ -1,27 +1,18 @@
 import type { Slots, Witness } from '../lib/index.js';
+import { count } from '../lib/words.js';
+
+// Emoji and scripts such as Persian need their joiners. Next to a Latin letter or a digit, a joiner only hides.
+const unseen = /(?![\n\t]|\r\n|(?<=[^\0-\u052f\p{Cf}])[\u200c\u200d][^\0-\u052f\p{Cf}])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /** Spells out characters that could hide or reorder the text around them. */
 export function visible(text: string): string {
-  return text.replace(/(?![\n\t]|\r\n)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
+  return text.replace(unseen,
     character => `⟨U+${character.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0')}⟩`);
 }
 
-/** Others choose topics and subjects, so these must not read as the page's own words. */
+/** Others choose names and subjects, so these must not read as the page's own words. */
 export function quoted(text: string): string {
   return JSON.stringify(text);
-}
-
-export function count(number: number | bigint, one: string, many = one + 's'): string {
-  return `${number.toLocaleString('en')} ${Number(number) === 1 ? one : many}`;
-}
-
-export function time(date: Date): string {
-  return date.toISOString().replace('T', ' ').replace('Z', ' UTC');
-}
-
-export function duration(seconds: number): string {
-  if (seconds % 86_400 === 0) return count(seconds / 86_400, 'day');
-  return seconds % 3600 === 0 ? count(seconds / 3600, 'hour') : count(seconds, 'second');
 }
 
 export function firstOf(items: string[], max: number): string[] {

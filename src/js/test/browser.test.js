@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 import { launch, openApplication } from './support/browser.js';
-import { packageRoot } from './support/files.js';
+import { fixtures, packageRoot, readText } from './support/files.js';
 import { recorded } from './support/orders.js';
 import { entries, faults, first, honest, relay, serve } from './support/relay.js';
 import { cat, chain, committeeFile, message, receipt, Stream, Writer, yaml } from './support/signer.js';
@@ -34,8 +34,8 @@ async function open(proof) {
 }
 
 test('the offline page is small, and its policy lets it reach no server', async t => {
-  assert.ok(statSync(pagePath).size < 110_000);
-  assert.match(await open(receipt(a)), /^valid: Valid receipt for 1 message.*no timestamp.*witness 0 \(Acme\)/s);
+  assert.ok(statSync(pagePath).size < 115_000);
+  assert.match(await open(receipt(a)), /^valid: .*1 message in the topic "news".*no timestamp.*witness 0 \(Acme\)/s);
   const url = await serve(t, (_, response) => response.end());
   await assert.rejects(page.evaluate(address => fetch(address, { mode: 'no-cors' }), url), /Failed to fetch/);
 });
@@ -46,6 +46,11 @@ test("a message's text stays text, and what is no text is not shown", async () =
     message('secret', { 'bft-transfer': '1' }), message([255]), cat('secret')];
   const text = await open(receipt(new Stream({ topic: markup }).addChunks(chunks, { subject: markup })));
   assert.deepEqual(await page.locator('pre').allTextContents(), [markup, 'a⟨U+202E⟩b']);
+  const joined = ['\u{1f469}\u200d\u{1f4bb}', '\u0645\u06cc\u200c\u0631\u0648\u0645'];
+  const hiding = 'pay\u200dme';
+  await open(receipt(new Stream().addChunks([...joined, hiding].map(payload => message(payload)))));
+  assert.deepEqual(await page.locator('pre').allTextContents(), [...joined, 'pay⟨U+200D⟩me']);
+  await open(receipt(new Stream({ topic: markup }).addChunks(chunks, { subject: markup })));
   assert.equal(await page.locator('main img, main script').count(), 0);
   assert.match(text, /is encrypted.*piece of a large message.*not text.*cannot be read/s);
 });
@@ -53,31 +58,31 @@ test("a message's text stays text, and what is no text is not shown", async () =
 test('the page says what an export proves and what it does not', async () => {
   const time = Date.UTC(2027, 0, 2);
   const of = (batches, head) => pick({ proof: new Writer().batches(batches).round({ time, ...head }).finish() });
-  assert.match(await open(new Writer().batches([b]).finish()), /^partial: .*not proven complete/);
-  assert.match(await pick({ proof: new Writer().finish() }), /^partial: Empty export, which proves nothing/);
+  assert.match(await open(new Writer().batches([b]).finish()), /^partial: .*do not confirm.*lacks earlier/s);
+  assert.match(await pick({ proof: new Writer().finish() }), /^partial: .*do not confirm/s);
   assert.match(await of([a, b, c], { entries: [first.entry()], age: -1 }),
-    /^valid: .*complete as of 2027-01-02 00:00:00.000 UTC.*append-only: .* for ever/s);
+    /^whole: .*whole topic "news" as of 2027-01-02 00:00:00.000 UTC.*append-only: .* for ever/s);
   const disputed = new Writer().round([{}, {}, { entries }]).finish();
-  assert.match(await pick({ proof: disputed }), /^partial: .*with all that every honest.*claimed by witness 2/s);
+  assert.match(await pick({ proof: disputed }), /^partial: .*a witness claims.*claimed by witness 2/s);
   assert.match(await of([c], { entries: [first.entry({ floor: 2 })], purge: 5, age: 86_400, promised: 11 }),
-    /^partial: .*except for deleted.*for 1 day.*owner purged.*deleted: batches 0 to 1.*came before.*cover batch 2/s);
-  assert.match(await pick({ 'committee.bft': committeeFile(chain(1)) }), /retired committee.*epoch 0 prove nothing/s);
+    /^partial: .*has purged.*for 1 day.*owner purged.*deleted: batches 0 to 1.*came before.*cover batch 2/s);
+  assert.match(await pick({ 'committee.bft': committeeFile(chain(1)) }), /older than the last.*epoch 0 prove nothing/s);
   const unconfirmed = await of([a, b, c], { epoch: 1, entries: [first.entry({ end: 2 })] });
-  assert.match(unconfirmed, /^partial: .*could have forged.*Only a retired committee vouches for batches 0 to 2/s);
-  assert.doesNotMatch(unconfirmed, /complete|has every message|existed by/);
-  assert.match(await of([a, b, c], { entries }), /^invalid: Not valid.*left out/s);
+  assert.match(unconfirmed, /^partial: .*may never get.*Too few witnesses confirm batches 0 to 2/s);
+  assert.doesNotMatch(unconfirmed, /whole|existed by/);
+  assert.match(await of([a, b, c], { entries }), /^invalid: Invalid.*left out/s);
   assert.equal(await page.locator('pre').count(), 0);
 });
 
-test('the page names each restore, and calls no such file complete', async () => {
+test('the page names each restore, and calls a file whole only since then', async () => {
   const once = { epoch: 1, restores: [1] };
   const warning = /restored from backups in epoch 1, so messages from before that may be missing/;
-  for (const end of [3, 2]) {
+  for (const [end, expected] of [[3, /^whole: .*"news" since the cluster's restore/s], [2, /^partial: /]]) {
     const writer = new Writer().record(5, chain(1, once)).batches([a, b, c]);
     const text = await open(writer.round({ ...once, entries: [first.entry({ end })] }).finish());
-    assert.match(text, /^partial: /);
-    assert.match(await page.innerText('#verdict'), warning);
-    assert.doesNotMatch(text, /complete|whole|retired committee|has changed/i);
+    assert.match(text, expected);
+    assert.match(text, warning);
+    assert.doesNotMatch(text, /retired committee|has changed/i);
   }
   assert.match(await open(receipt(a, { epochs: 3, restores: [1, 3] })),
     /^valid: .*from backups in epoch 1 and in epoch 3.*epoch 0 prove nothing/s);
@@ -90,18 +95,32 @@ test('the page names each restore, and calls no such file complete', async () =>
 test('O10: the page shows the order, and takes the id of the expected one', async () => {
   await open(receipt(a));
   const text = await pick({ 'cluster.yaml': recorded.yaml, proof: recorded.whole });
-  const [, id] = /^valid: .*batches from 0 to 3 in the order (\w{64}).*1 replacement.*Position 0:1\. /s.exec(text);
+  const [, id] = /^partial: .*batches from 0 to 3 in the order (\w{64}).*Position 0:1 of the order/s.exec(text);
+  assert.equal(text.match(/These orderers have signed/g).length, 2);
   assert.doesNotMatch(text, /no proven order/);
   const withoutOwner = recorded.yaml.replace('organisations:', 'skipped:');
-  assert.match(await pick({ 'cluster.yaml': withoutOwner }), /^invalid: Not valid.*no admin of the topic's owner/s);
+  assert.match(await pick({ 'cluster.yaml': withoutOwner }), /^invalid: Invalid.*no admin of the topic's owner/s);
   const expect = order => page.fill('#order', order).then(result);
-  assert.match(await expect(id), /^valid: .*id that you entered/s);
-  assert.match(await expect('0'.repeat(64)), /^invalid: Not valid.*and not in 0000/s);
-  assert.match(await expect('12'), /^invalid: Nothing was verified.*64 hex digits/s);
+  assert.match(await expect(id), /^partial: .*id that you entered/s);
+  assert.match(await expect('0'.repeat(64)), /^invalid: Invalid.*and not in 0000/s);
+  assert.match(await expect('12'), /^failed: Nothing was verified.*64 hex digits/s);
+});
+
+test('the page takes the expected topic, and a directory for the names', async () => {
+  const of = name => fixtures().find(fixture => fixture.name === `f67510c2/promises/${name}`);
+  const [bids, directory] = ['bids.export', 'directory.export'].map(of);
+  await open(receipt(a));
+  const unnamed = await pick({ 'cluster.yaml': readText(bids.folder, 'cluster.yaml'), proof: bids.bytes });
+  assert.match(unnamed, /unnamed key/);
+  const named = await pick({ names: directory.bytes });
+  assert.match(named, /from "\w+@acme".*names are those of the directory as of/s);
+  assert.doesNotMatch(named, /unnamed key/);
+  assert.match(await page.fill('#topic', 'acme/bid').then(result), /^invalid: .*"acme\/bids", and not/s);
+  assert.match(await pick({ names: directory.bytes.subarray(0, -1) }), /^failed: .*directory cannot be used/s);
 });
 
 test('the page takes dropped files, and explains wrong ones', async () => {
-  assert.match(await open(yaml), /^invalid: Not valid/);
+  assert.match(await open(yaml), /^invalid: Invalid/);
   const dataTransfer = await page.evaluateHandle(bytes => {
     const transfer = new globalThis.DataTransfer();
     transfer.items.add(new File([new Uint8Array(bytes)], 'a.receipt'));
@@ -111,8 +130,8 @@ test('the page takes dropped files, and explains wrong ones', async () => {
   assert.match(await result(), /^valid: .*existed by 1970.*known only from this file/s);
   assert.match(await pick({ proof: receipt(a, { epochs: 1, heads: [{ entries }, { entries }] }) }),
     /retired committee signed a timestamp.*epoch 0 prove nothing/s);
-  assert.match(await pick({ 'cluster.yaml': yaml.replace('test', 'other') }), /^invalid: .*another cluster/s);
-  assert.match(await pick({ 'cluster.yaml': 'text' }), /^invalid: Nothing was verified.*cluster.yaml is invalid/s);
+  assert.match(await pick({ 'cluster.yaml': yaml.replace('test', 'other') }), /^failed: .*different clusters/s);
+  assert.match(await pick({ 'cluster.yaml': 'text' }), /^failed: Nothing was verified.*cluster.yaml is invalid/s);
   assert.match(await pick({ one: receipt(a), two: receipt(b) }), /Choose one/);
   await page.click('#clear');
   assert.match(await result(), /^waiting: Add cluster.yaml/);

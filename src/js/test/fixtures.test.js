@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createReadStream } from 'node:fs';
 import { test } from 'node:test';
-import { Cluster, readExport, textOf } from 'bft-verifier';
+import { Cluster, readExport, readNames, textOf } from 'bft-verifier';
 import { fixtureRoot, fixtures, readText } from './support/files.js';
 import { program, run } from './support/program.js';
 import { collect, verify } from './support/read.js';
@@ -11,7 +11,7 @@ const all = fixtures();
 for (const { name, path, folder, bytes } of all) {
   test(`${name} has the messages that bft verify shows`, async () => {
     const { batches } = await verify(await Cluster.parse(readText(folder, 'cluster.yaml')), bytes);
-    const { stdout } = await run(program(), ['verify', path, '--cluster', folder, '--show', '--json']);
+    const { stdout } = await run(program(), ['verify', path, '--cluster', folder, '--show', '--json', '--allow-partial']);
     const theirs = stdout.trim().split('\n').map(line => JSON.parse(line)).filter(line => line.event === 'message')
       .map(it => [it.publisher, it.stream, BigInt(it.sequence), it.position, it.subject ?? '', it.contentType ?? '',
         it.payloadBase64 ?? Buffer.from(it.payload).toString('base64')]);
@@ -33,6 +33,23 @@ test('an export of three epochs streams in small pieces, with keys and repeated 
   const [{ key, headers }] = events.at(-2).batch.messages;
   assert.deepEqual([...key], [255, 0, 35]);
   assert.deepEqual(headers.map(({ name, value }) => [name, textOf(value)]), [['source', 'desk'], ['source', '\0']]);
+});
+
+test('D4: the directory of a release gives the names that bft verify shows', async () => {
+  const of = name => all.find(fixture => fixture.name === `f67510c2/promises/${name}`);
+  const { folder, path, bytes } = of('directory.export');
+  const cluster = await Cluster.parse(readText(folder, 'cluster.yaml'));
+  const { keys } = await readNames(cluster, bytes);
+  const { stdout } = await run(program(),
+    ['verify', of('bids.export').path, '--cluster', folder, '--directory', path, '--json', '--allow-partial']);
+  const named = JSON.parse(stdout).streams.filter(stream => !cluster.nameOf(stream.publisher));
+  assert.ok(named.length > 0);
+  for (const { publisher, names, keyRetired } of named) {
+    assert.deepEqual(keys.get(publisher), { names, retired: keyRetired });
+  }
+  const withoutAdmins = readText(folder, 'cluster.yaml').replace('organisations:', 'skipped:');
+  assert.equal((await readNames(await Cluster.parse(withoutAdmins), bytes)).keys.size, 0);
+  await assert.rejects(readNames(cluster, of('ledger.export').bytes), { code: 'unexpected' });
 });
 
 test('the cluster files of earlier releases keep their ids', async () => {

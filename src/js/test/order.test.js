@@ -3,11 +3,11 @@ import { test } from 'node:test';
 import { BftError, Cluster, subscribe } from 'bft-verifier';
 import { newFile } from './support/files.js';
 import { split } from './support/mutations.js';
-import { Order, orderedReceipt, ownedYaml, recorded } from './support/orders.js';
+import { exportOf, Order, orderedReceipt, ownedYaml, recorded } from './support/orders.js';
 import { program, run } from './support/program.js';
 import { collect, verify, words } from './support/read.js';
 import { first, other, relay } from './support/relay.js';
-import { cat, keyOf, receipt, sha, Stream, Writer } from './support/signer.js';
+import { cat, keyOf, receipt, sha, Stream } from './support/signer.js';
 
 const real = await Cluster.parse(recorded.yaml);
 const owned = await Cluster.parse(ownedYaml);
@@ -15,7 +15,8 @@ const [a, b, c] = first.batches;
 const [e] = other.batches;
 
 function bftVerify(yaml, bytes, ...args) {
-  return run(program(), ['verify', newFile('proof', bytes), '-c', newFile('cluster.yaml', yaml), '--json', ...args]);
+  return run(program(),
+    ['verify', newFile('proof', bytes), '-c', newFile('cluster.yaml', yaml), '--json', '--allow-partial', ...args]);
 }
 
 function verdict(cluster, bytes, options) {
@@ -29,7 +30,8 @@ for (const { name, bytes } of recorded.files) {
     const lines = stdout.trim().split('\n').map(line => JSON.parse(line));
     const [{ order: id, topic, ...theirs }] = lines.at(-1).orders;
     const [{ order, orderPosition }] = batches;
-    const ours = report?.order ?? { ...order, firstBatch: orderPosition, lastBatch: orderPosition, missingBatches: 0 };
+    const ours = report?.order
+      ?? { ...order, charters: [order.orderers], firstBatch: orderPosition, lastBatch: orderPosition, missingBatches: 0 };
     assert.deepEqual(ours, { id, ...theirs });
     assert.deepEqual([topic, ours.replacements], ['bids', name === 'before' ? 0 : 1]);
     const positions = batches.flatMap(batch => batch.messages.map(it => `${batch.orderPosition}:${it.position}`));
@@ -47,16 +49,6 @@ test('O10: no bit of the proof in a recorded receipt can be flipped', async () =
     assert.match(await verdict(real, flipped), /^(altered|malformed|wrong-cluster)$/, `byte ${at}`);
   }
 });
-
-/** Takes proofs of cuts and batches, in the file's order. */
-function exportOf(parts, heads) {
-  const writer = new Writer();
-  for (const part of parts) {
-    if (Buffer.isBuffer(part)) writer.record(10, part);
-    else writer.batches([part]);
-  }
-  return (heads ? writer.round(heads) : writer).finish();
-}
 
 const of = (order, options) => orderedReceipt(a, order.cut([a], options));
 const twoCuts = (options, order = new Order()) => exportOf([order.cut([a]), a, order.cut([b], options), b]);
@@ -135,7 +127,7 @@ test('O10: both verifiers judge a file with', { concurrency: 2 }, async t => {
 test('O10: an export counts the positions that it lacks', async () => {
   assert.deepEqual((await verify(owned, purgedGap())).report.order, {
     id: idOf(), admin: keyOf('admin').hex, orderers: [...'pqrs'].map(name => keyOf(name).hex), replacements: 0,
-    firstBatch: 0, lastBatch: 3, missingBatches: 1,
+    charters: [[...'pqrs'].map(name => keyOf(name).hex)], firstBatch: 0, lastBatch: 3, missingBatches: 1,
   });
 });
 

@@ -94,11 +94,12 @@ test('H2: heads date an export, and one witness can neither add to it nor promis
   await refused(everything().round({ entries: [first.entry({ digest: sha('other') })] }).finish(), 'fork');
 });
 
-test('H2: deleted and undated slots and the promise are reported', async () => {
+test('H2: deleted and unconfirmed slots and the promise are reported', async () => {
   const head = { entries: [first.entry({ floor: 1, end: 2 })], purge: 5 };
   const found = await completenessOf(new Writer().batches([b, c])
     .round([{ ...head, age: -1, promised: 6 }, { ...head, age: 60, promised: 8 }, head]));
-  assert.deepEqual([ranges(found.deleted), ranges(found.undated), found.purgeCounter], [[[0n, 0n]], [[2n, 2n]], 5n]);
+  assert.deepEqual([ranges(found.deleted), ranges(found.unconfirmed), found.purgeCounter],
+    [[[0n, 0n]], [[2n, 2n]], 5n]);
   assert.deepEqual(found.appendOnly, { fromCounter: 8n, seconds: 60, coversAll: true });
 });
 
@@ -124,7 +125,8 @@ test('H2: a later round dates the purge that it shows, which voids a promise tha
 
 test('H3: a head with a purge does not help another to date a batch', async () => {
   const heads = [{ purge: 10 }, { entries: [first.entry()] }, { entries: [first.entry({ end: 1 })] }];
-  assert.deepEqual(ranges((await completenessOf(new Writer().batches([a, b, c]).round(heads))).undated), [[1n, 2n]]);
+  const { unconfirmed } = await completenessOf(new Writer().batches([a, b, c]).round(heads));
+  assert.deepEqual(ranges(unconfirmed), [[1n, 2n]]);
 });
 
 test("H2: a retired committee's stream is whole and dated only if f + 1 heads name its last batch", async () => {
@@ -132,13 +134,13 @@ test("H2: a retired committee's stream is whole and dated only if f + 1 heads na
   const lagging = { epoch: 1, entries: [first.entry({ end: 2 })] };
   const old = batches => new Writer().record(5, chain(1)).batches(batches);
   const judge = async writer => {
-    const { whole, unconfirmed, undated } = await completenessOf(writer);
-    return [whole, ranges(unconfirmed), ranges(undated)];
+    const { whole, unconfirmed } = await completenessOf(writer);
+    return [whole, ranges(unconfirmed)];
   };
-  const doubted = [false, [[0n, 2n]], [[0n, 2n]]];
+  const doubted = [false, [[0n, 2n]]];
   const forged = new Stream().add('x', 'y', 'z').batches;
-  assert.deepEqual(await judge(old([a, b, c]).round([head, head, lagging])), [true, [], []]);
-  assert.deepEqual(await judge(old([a, b]).batches([c], { epoch: 1 }).round(lagging)), [true, [], [[2n, 2n]]]);
+  assert.deepEqual(await judge(old([a, b, c]).round([head, head, lagging])), [true, []]);
+  assert.deepEqual(await judge(old([a, b]).batches([c], { epoch: 1 }).round(lagging)), [false, [[2n, 2n]]]);
   assert.deepEqual(await judge(old([a, b, c]).round([head, lagging, lagging])), doubted);
   assert.deepEqual(await judge(old(forged).round(lagging)), doubted);
   assert.deepEqual(await judge(old(forged).round({ epoch: 1 })), doubted);

@@ -40,11 +40,12 @@ async function expectSteps(t, steps, cursor) {
   }
 }
 
-test('receipts and exports name each restore, and no export is whole after one', async () => {
+test('receipts and exports name each restore, and an export is whole only since the last', async () => {
   for (const history of [{ epoch: 1, restores: [] }, once, thenChanged, twice, { epoch: 2, restores: [1, 2] }]) {
     assert.deepEqual((await verifyReceipt(cluster, receipt(a, history))).restores, history.restores);
-    const { restores, completeness } = await reportOf(after(history).batches([a]).round(upTo(1, history)));
-    assert.deepEqual([restores, completeness.whole], [history.restores, history.restores.length === 0]);
+    const { restores, verdict } = await reportOf(after(history).batches([a]).round(upTo(1, history)));
+    assert.deepEqual([restores, verdict.kind], [history.restores, 'whole']);
+    assert.equal(verdict.summary.includes("since the cluster's restore"), history.restores.length > 0);
   }
 });
 
@@ -78,9 +79,10 @@ test('A2: the promise begins no earlier than the era, and a broken one stays bro
     return appendOnly && [appendOnly.fromCounter, appendOnly.coversAll];
   };
   const { batches } = new Stream({ counter: era }).add('x');
-  assert.deepEqual(await promise(once, {}, [a]), [era, false]);
+  assert.deepEqual(await promise(once, {}, [a]), [era, true]);
+  assert.deepEqual(await promise(once, { promised: era + 1n }, [a, ...batches]), [era + 1n, false]);
   assert.deepEqual(await promise(thenChanged, {}, batches), [era, true]);
-  assert.deepEqual(await promise(twice, {}, batches), [2n * era, false]);
+  assert.deepEqual(await promise(twice, {}, batches), [2n * era, true]);
   assert.deepEqual(await promise(once, { promised: era + 50n }), [era + 50n, true]);
   assert.deepEqual(await promise(once, { promised: era + 51n }), [era + 51n, false]);
   assert.equal(await promise(once, { promised: 5, purge: 5 }), undefined);
@@ -113,24 +115,26 @@ test("R2: an export may lack the target of a closed stream's link, but not move 
 
 test("R2: a feed follows a closed stream's link after all that a round of this era names", async t => {
   const [open] = new Stream({ counter: era, link: c }).add('x').batches;
+  const withLinks = head => ({ ...head, entries: [...head.entries ?? [], linked.entry(), open.stream.entry()] });
+  const round = (w, heads) => w.round(Array.isArray(heads) ? heads.map(withLinks) : withLinks(heads), false);
   for (const [script, expected] of [
-    [w => w.round(upTo(2, once), false).batches([a, b, d]), 'a, b, d'],
-    [w => w.round(once, false).batches([d]), 'd'],
-    [w => w.round({ ...once, entries: [first.entry({ floor: 2, end: 2 })] }, false).batches([d]), 'deleted, d'],
-    [w => w.round(once, false).record(5, chainOf(thenChanged)).batches([d]), 'd'],
-    [w => w.round(upTo(2, once), false).batches([a, d]), 'a, gap'],
-    [w => w.round(once, false).round(upTo(2, once), false).batches([d]), 'gap'],
-    [w => w.round([once, { ...once, purge: 10 }, upTo(2, once)], false).batches([d]), 'gap'],
-    [w => w.round({}, false).batches([d]), 'gap'],
-    [w => w.round(once, false).record(5, chainOf(twice)).batches([d]), 'restored 3, gap'],
-    [w => w.round(once, false).batches([open], once), 'gap'],
+    [w => round(w, upTo(2, once)).batches([a, b, d]), ', a, b, d'],
+    [w => round(w, once).batches([d]), ', d'],
+    [w => round(w, { ...once, entries: [first.entry({ floor: 2, end: 2 })] }).batches([d]), ', deleted, d'],
+    [w => round(w.record(5, chainOf(thenChanged)), thenChanged).batches([d]), ', d'],
+    [w => round(w, upTo(2, once)).batches([a, d]), ', a, gap'],
+    [w => round(round(w, once), upTo(2, once)).batches([d]), ', gap'],
+    [w => round(w, [once, { ...once, purge: 10 }, upTo(2, once)]).batches([d]), ', gap'],
+    [w => round(w, {}).batches([d]), ''],
+    [w => round(w, once).record(5, chainOf(twice)).batches([d]), ', restored 3'],
+    [w => round(w, once).batches([open], once), ', gap'],
   ]) {
-    assert.equal((await read(t, script, { reader: knowing })).said, `restored 1, ${expected}`);
+    assert.equal((await read(t, script, { reader: knowing })).said, `restored 1${expected}`);
   }
 });
 
 test('a feed reports each restore and lost batch once, wherever its cursor is saved', async t => {
-  let { cursor } = await read(t, w => w.batches([a, b, c, d]));
+  let { cursor } = await read(t, w => w.named([a, b, c, d]));
   const script = w => w.record(5, chainOf(twice)).round(upTo(1, twice));
   for (const expected of ['restored 1', 'restored 3', 'lost 1-2', 'lost 0-0', 'complete', 'complete']) {
     const result = await read(t, script, { cursor, isLast: () => true });
@@ -140,11 +144,11 @@ test('a feed reports each restore and lost batch once, wherever its cursor is sa
 });
 
 test('a closed stream can lose more, and its reader keeps its position', t => expectSteps(t, [
-  [w => w.batches([a, b]).record(5, chainOf(once)).round({}), 'a, b, restored 1'],
+  [w => w.named([a, b]).record(5, chainOf(once)).round({}), 'a, b, restored 1'],
   [w => w.round([upTo(1, once), upTo(1, once), upTo(2, once)]), 'unconfirmed'],
   [w => w.round([once, upTo(1, once), upTo(1, once), upTo(2, once)]), 'lost 1-1, complete'],
   [w => w.round([upTo(1, once), upTo(1, once), upTo(2, once)]), 'complete'],
-  [(w, unread) => w.batches(unread(first)).round([once, once, upTo(3, once)]), 'c, unconfirmed'],
+  [(w, unread) => w.named(unread(first), once).round([once, once, upTo(3, once)]), 'c, unconfirmed'],
   [w => w.record(5, chainOf(twice)).round(twice), 'restored 3, lost 0-0, lost 2-2, complete'],
   [w => w.round(twice), 'complete'],
 ]));
@@ -155,7 +159,7 @@ test('a deleted batch is not lost', async t => {
     [w => w.record(5, chainOf(once)).round(once), 'restored 1, complete'],
   ]);
   await expectSteps(t, [
-    [w => w.batches([a]).record(5, chainOf(once)).round({ ...once, purge: 10 }), 'a, restored 1, purged, complete'],
+    [w => w.named([a]).record(5, chainOf(once)).round({ ...once, purge: 10 }), 'a, restored 1, purged, complete'],
   ]);
 });
 
@@ -163,9 +167,9 @@ test('a loss in an open stream takes two rounds 10 s apart, and then nothing is 
   const start = Date.now() - 10_000;
   const at = (ms, end) => upTo(end, { time: start + ms });
   await expectSteps(t, [
-    [w => w.batches([a]).round(at(0, 0)), 'a, complete'],
-    [w => w.batches([b]).round(at(10_000, 1)), 'b, complete'],
-    [w => w.batches([c]).round(at(19_999, 1)), 'c, complete'],
+    [w => w.named([a]).round(at(0, 0)), 'a, complete'],
+    [w => w.named([b]).round(at(10_000, 1)), 'b, complete'],
+    [w => w.named([c]).round(at(19_999, 1)), 'c, complete'],
     [w => w.round(at(20_000, 1)), 'lost 1-1, lost'],
     [w => w.round(at(21_000, 1)), 'lost'],
     [w => w.round(at(30_000, 1)), 'lost 2-2, lost'],

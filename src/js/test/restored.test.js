@@ -14,7 +14,8 @@ const { yaml, committee, files } = JSON.parse(readText(packageRoot, 'test/restor
 async function theirReport(bytes, committeeBft) {
   const folder = dirname(newFile('cluster.yaml', yaml));
   if (committeeBft) writeFileSync(join(folder, 'committee.bft'), committeeBft);
-  const { stdout } = await run(program(), ['verify', newFile('proof', bytes), '--cluster', folder, '--json']);
+  const { stdout } = await run(program(),
+    ['verify', newFile('proof', bytes), '--cluster', folder, '--json', '--allow-partial']);
   return JSON.parse(stdout);
 }
 
@@ -24,13 +25,13 @@ function compareReceipt({ epoch, restores, timestamp }, theirs) {
   assert.equal(timestamp?.epoch, theirs.timestampEpoch);
 }
 
-function compareExport({ epochs, restores, streams, completeness }, theirs) {
+function compareExport({ verdict, epochs, restores, streams, completeness }, theirs) {
   const slots = ({ stream, first, last }) => `${stream} ${first}-${last}`;
   assert.deepEqual([epochs, restores], [theirs.epochs, theirs.restores ?? []]);
   assert.deepEqual(streams.map(slots), theirs.streams.map(slots));
   const { whole, epoch, asOf, existedBy, unconfirmed, appendOnly } = completeness;
   const { heads } = theirs;
-  assert.equal(whole, theirs.whole);
+  assert.deepEqual([verdict.kind, verdict.reasons, whole], [theirs.verdict, theirs.reasons, theirs.whole]);
   assert.deepEqual([epoch, asOf, existedBy], [heads.epoch, new Date(heads.asOf), new Date(heads.existedBy)]);
   assert.deepEqual(unconfirmed.map(it => it.stream), heads.unconfirmed);
   assert.equal(appendOnly && Number(appendOnly.fromCounter), heads.appendOnlyFrom);

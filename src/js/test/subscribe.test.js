@@ -28,6 +28,7 @@ function ending(script) {
 function backlog(ms) {
   return (w, { unread, every }) => {
     const left = unread(long);
+    w.round({ entries: [long.entry()] }, false);
     return every(ms, () => left.length > 0 ? w.batches([left.shift()]) : w.round({ entries: [long.entry()] }));
   };
 }
@@ -69,7 +70,7 @@ describe('a subscription', { concurrency: true, timeout: 300_000 }, () => {
   test('waits for a large batch that takes longer than its timeout', async t => {
     const large = new Stream().add('x'.repeat(800_000));
     const script = (writer, { every, response }) => {
-      let left = writer.batches(large.batches).round({ entries: [large.entry()] }).take();
+      let left = writer.named(large.batches).round({ entries: [large.entry()] }).take();
       return every(450, () => {
         response.write(left.subarray(0, 20_000));
         left = left.subarray(20_000);
@@ -115,7 +116,7 @@ describe('a subscription', { concurrency: true, timeout: 300_000 }, () => {
     const cursor = subscription.cursor();
     const resume = async (script, options) => collect(await follow(t, [script], { cursor, ...options }), isEither);
     await assert.rejects(resume(w => w.record(5, chain(2, { family: 'thief' }))), { code: 'fork' });
-    await assert.rejects(resume(w => w.batches(long.batches.slice(3, 4))), { code: 'fork' });
+    await assert.rejects(resume(w => w.named(long.batches.slice(3, 4), { epoch: 1 })), { code: 'fork' });
     await assert.rejects(resume(honest, { cursor: cursor.slice(0, -8) }), { code: 'settings' });
     for (let at = 0; at < cursor.length - 1; at++) {
       const changed = cursor.slice(0, at) + (cursor[at] === 'A' ? 'B' : 'A') + cursor.slice(at + 1);
@@ -126,7 +127,8 @@ describe('a subscription', { concurrency: true, timeout: 300_000 }, () => {
 
   test('is not complete with a stream that retired keys have forged, even from a saved cursor', async t => {
     const forged = new Stream().add('w', 'x', 'y', 'z');
-    const script = ending((w, unread) => w.batches(unread(forged)).round({ epoch: 1, entries: [first.entry()] }));
+    const script = (w, { unread, response }) => response.end(
+      w.named(unread(forged)).record(5, chain(1)).round({ epoch: 1, entries: [first.entry()] }).take());
     const subscription = await follow(t, [script]);
     assert.deepEqual(words(await collect(subscription, isEither)), ['w', 'x', 'y', 'z', 'unconfirmed']);
     const [{ error }] = await collect(await follow(t, [script], { cursor: subscription.cursor() }), isEither);
@@ -139,12 +141,48 @@ describe('a subscription', { concurrency: true, timeout: 300_000 }, () => {
     for (const [rest, expected] of [
       [w => w.round(head({ end: 2 })), []],
       [w => w.round(head({ floor: 3 })), ['deleted']],
-      [w => w.batches([c], { epoch: 1 }).round(head({ end: 1 })), ['c']],
+      [w => w.batches([c], { epoch: 1 }).round(head()), ['c']],
     ]) {
-      const subscription = await follow(t, [ending(w => rest(w.batches([a, b]).round(head({ end: 1 }))))]);
+      const script = w => rest(w.round(head(), false).batches([a, b]).round(head({ end: 1 })));
+      const subscription = await follow(t, [ending(script)]);
       assert.deepEqual(words(await collect(subscription, isProblem)), ['a', 'b', ...expected, 'complete', 'relay']);
       const resumed = await follow(t, [ending(w => w.round(head({ end: 2 })))], { cursor: subscription.cursor() });
       assert.deepEqual(words(await collect(resumed, isEither)), ['complete']);
+    }
+  });
+
+  test('H2: holds back a batch until f + 1 heads reach its slot, and is complete without it', async t => {
+    const [a, b, c] = first.batches;
+    const upTo = (end, ...more) => ({ epoch: 1, entries: [first.entry({ end }), ...more] });
+    const hidden = w => w.batches([a, ...other.batches, b, c], { epoch: 1 });
+    for (const [script, expected] of [
+      [w => hidden(w), ''],
+      [w => hidden(w).round(upTo(3)), 'a b c whole'],
+      [w => hidden(w).round([upTo(3), upTo(3), upTo(3, other.entry())]), 'a b c partial'],
+      [w => hidden(w).round(upTo(1), false).round(upTo(3, other.entry())), 'a e b c whole'],
+      [w => hidden(w).round({ entries }), ''],
+      [w => w.batches([a, b, c, ...linked.batches]).round(upTo(2, linked.entry())), 'a b'],
+      [w => w.batches([a, b, c, ...linked.batches]).round(upTo(3, linked.entry())), 'a b c d whole'],
+    ]) {
+      const events = await collect(await follow(t, [ending(script)]), isProblem);
+      assert.equal(events.slice(0, -1).flatMap(event => event.verdict?.kind ?? words([event])).join(' '), expected);
+      assert.equal(events.at(-1).error.code, 'relay');
+    }
+  });
+
+  test('does not keep any amount of batches that no heads name', async t => {
+    const large = new Stream().add(...Array(35).fill('x'.repeat(2_000_000)));
+    const subscription = await follow(t, [w => w.batches(large.batches)], { timeoutMs: 200_000 });
+    assert.deepEqual(words(await collect(subscription, isProblem)), ['too-large']);
+  });
+
+  test('H4: gives each complete round the verdict of an export', async t => {
+    for (const [head, expected] of [
+      [{}, []], [{ purge: 5 }, ['purged']], [{ entries: [first.entry({ floor: 3 })] }, ['deleted']],
+      [{ entries: [first.entry({ floor: 3 })], age: 60 }, []],
+    ]) {
+      const { verdict } = (await collect(await follow(t, [w => w.round(head)]), isEither)).at(-1);
+      assert.deepEqual(verdict.reasons, expected);
     }
   });
 

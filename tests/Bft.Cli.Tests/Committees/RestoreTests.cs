@@ -64,7 +64,7 @@ public sealed class RestoreTests : IDisposable
         await _cluster.OkAsync("export", "log", "--out", _cluster["log.bftx"]);
         JsonElement verified = (await _cluster.OkAsync("verify", _cluster["log.bftx"], "--json")).Events[^1];
         Assert.Equal("[1]", verified.GetProperty("restores").GetRawText());
-        Assert.False(verified.GetProperty("whole").GetBoolean());
+        Assert.Contains("whole topic \"log\" since the cluster's restore", (await _cluster.OkAsync("verify", _cluster["log.bftx"])).Output);
     }
 
     [Fact]

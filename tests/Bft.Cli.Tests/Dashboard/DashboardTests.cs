@@ -194,7 +194,7 @@ public sealed class DashboardTests(SharedDashboard shared) : IClassFixture<Share
     }
 
     [ProgramFact("chromium")]
-    public async Task A_receipt_is_valid_and_a_changed_one_is_rejected_from_any_page()
+    public async Task A_changed_receipt_is_rejected_from_any_page_and_only_a_valid_or_whole_file_is_green()
     {
         await using Tab tab = await shared.OpenAsync(OddTopic);
         await tab.SeeAsync("#message-list", "Download the receipt");
@@ -213,12 +213,20 @@ public sealed class DashboardTests(SharedDashboard shared) : IClassFixture<Share
             }
             """,
             receipt.Select(one => (int)one).ToArray());
-        await tab.SeeAsync("#verdict .bad", "<b>changed</b> is rejected");
+        await tab.SeeAsync("#verdict .bad", "The file is invalid");
+        await tab.SeeAsync("#verdict", "<b>changed</b>");
 
         await (await tab.Page.QuerySelectorAsync("#file")).UploadFileAsync(good);
-        await tab.SeeAsync("#verdict .good", "good.receipt is valid");
+        await tab.SeeAsync("#verdict .good", "Valid receipt for 1 message");
         await tab.SeeAsync("#verdict", $"p{Html}");
         await tab.CheckAsync("Proofs", "verdict");
+
+        await shared.Cluster.OkAsync("export", OddTopic, "--out", shared.Cluster["whole.bft"]);
+        await shared.Cluster.OkAsync("export", OddTopic, "--no-heads", "--out", shared.Cluster["part.bft"]);
+        await (await tab.Page.QuerySelectorAsync("#file")).UploadFileAsync(shared.Cluster["part.bft"]);
+        await tab.SeeAsync("#verdict .warn", "is a partial export of the topic");
+        await (await tab.Page.QuerySelectorAsync("#file")).UploadFileAsync(shared.Cluster["whole.bft"]);
+        await tab.SeeAsync("#verdict .good", "is the whole topic");
     }
 
     [ProgramFact("chromium")]

@@ -23,10 +23,16 @@ public sealed class AuthorTests
         Assert.Contains("alice@default has had other keys", whole.Output, StringComparison.Ordinal);
         Assert.Empty(whole.Error);
 
-        BftResult part = await cluster.OkAsync("verify", cluster["receipt"], "--directory", cluster["part"], "--json");
+        string[] withNames = ["verify", cluster["receipt"], "--directory", cluster["whole"], "--publisher"];
+        await cluster.OkAsync([.. withNames, "alice"]);
+        Assert.Equal(10, (await cluster.RunAsync([.. withNames, "client"])).ExitCode);
+        Assert.Equal(1, (await cluster.RunAsync([.. withNames, "nobody"])).ExitCode);
+
+        Assert.Equal(11, (await cluster.RunAsync("verify", cluster["receipt"], "--directory", cluster["part"])).ExitCode);
+        BftResult part = await cluster.OkAsync("verify", cluster["receipt"], "--directory", cluster["part"], "--json", "--allow-partial");
         JsonElement stream = part.Events.Single().GetProperty("streams")[0];
         Assert.Equal("alice@default", stream.GetProperty("names")[0].GetString());
         Assert.True(stream.GetProperty("keyRetired").GetBoolean());
-        Assert.Contains("only a part of the directory", part.Error, StringComparison.Ordinal);
+        Assert.Contains("partial export of the directory", part.Error, StringComparison.Ordinal);
     }
 }

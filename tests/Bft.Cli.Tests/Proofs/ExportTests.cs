@@ -51,16 +51,16 @@ public sealed class ExportTests(RunningCluster running, ITestOutputHelper output
         byte[] export = (await _cluster.OkAsync("export", "linked", "--out", "-")).OutputBytes;
         (byte[] header, byte[][] batches, _) = Split(export);
 
-        Assert.DoesNotContain("not the whole history", (await VerifyAsync(0, 0, 1, 2)).Output, StringComparison.Ordinal);
+        Assert.DoesNotContain("lacks earlier messages", (await VerifyAsync(11, 0, 1, 2)).Output, StringComparison.Ordinal);
         Assert.Matches("The stream [0-9a-f]{64} is missing", (await VerifyAsync(10, 0, 2)).Error);
         Assert.Contains("which continues it", (await VerifyAsync(10, 2, 1, 0)).Error, StringComparison.Ordinal);
         Assert.Contains("which continues it", (await VerifyAsync(10, 0, 2, 1)).Error, StringComparison.Ordinal);
-        string outside = $"links to batch 0 of stream {StreamOf(0)[..8]}, which lies outside it";
-        Assert.Contains(outside, (await VerifyAsync(0, 1, 2)).Output, StringComparison.Ordinal);
+        string outside = $"links to batch 0 of stream {StreamOf(0)[..8]}, which lies outside the file";
+        Assert.Contains(outside, (await VerifyAsync(11, 1, 2)).Output, StringComparison.Ordinal);
 
         // An export may leave out the middle stream on purpose, and then declares that.
         byte[] chosen = (await _cluster.OkAsync("export", "linked", "--from", $"{StreamOf(1)}:1", "--out", "-")).OutputBytes;
-        JsonElement verified = (await _cluster.OkAsync("verify", "--json", _cluster.Write("chosen", chosen))).Events.Single();
+        JsonElement verified = (await _cluster.OkAsync("verify", "--json", "--allow-partial", _cluster.Write("chosen", chosen))).Events.Single();
         Assert.Equal(StreamOf(1), verified.GetProperty("outsideLinks").EnumerateArray().Single().GetProperty("target").GetString());
         Assert.Equal("[0]", verified.GetProperty("epochs").GetRawText());
 
@@ -100,6 +100,38 @@ public sealed class ExportTests(RunningCluster running, ITestOutputHelper output
             Assert.True(ProblemsIn(changed, committee).Count > 0, $"A change of byte {at} of {export.Length} was accepted.");
             Assert.NotEmpty(ProblemsIn(export[..at], committee));
         }
+    }
+
+    [Fact]
+    public async Task H4_only_the_whole_expected_topic_exits_with_0_and_the_exporter_says_the_same()
+    {
+        string whole = _cluster.Write("whole.bft", await ExportAsync("verdict", 2));
+        string part = _cluster["part.bft"];
+        BftResult exported = await _cluster.OkAsync("export", "verdict", "--from", "1", "--out", part);
+
+        Assert.StartsWith(
+            "✓ The file is the whole topic \"verdict\" as of 20",
+            (await _cluster.OkAsync("verify", whole, "--topic", "verdict", "--publisher", "client")).Output, StringComparison.Ordinal);
+        Assert.True((await _cluster.OkAsync("verify", whole, "--json")).Events[0].GetProperty("streams")[0].GetProperty("signed").GetBoolean());
+        BftResult other = await _cluster.RunAsync("verify", whole, "--topic", "v\u0435rdict", "--show");
+        Assert.Equal((10, ""), (other.ExitCode, other.Output));
+
+        BftResult partial = await _cluster.RunAsync("verify", part);
+        Assert.Equal(11, partial.ExitCode);
+        Assert.Contains("(no-heads, late-start). Pass --allow-partial", partial.Error, StringComparison.Ordinal);
+        Assert.Equal(exported.Output.Split('\n')[0], partial.Output.Split('\n')[0]);
+        await _cluster.OkAsync("verify", part, "--allow-partial");
+    }
+
+    [Fact]
+    [Trait("Platform", "Linux")]
+    public async Task A_reader_that_leaves_early_does_not_turn_a_cut_file_into_a_success()
+    {
+        await ShellAsync("seq -f '%099.0f' 5000 | $BFT publish unread --lines - -q; $BFT export unread --out unread.bft -q");
+
+        string code = await ShellAsync("head -c -1 unread.bft > cut.bft; $BFT verify cut.bft --show | head -1 > /dev/null || echo $?");
+
+        Assert.Equal("10\n", code);
     }
 
     [Fact]

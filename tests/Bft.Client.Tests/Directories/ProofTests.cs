@@ -58,6 +58,76 @@ public sealed class ProofTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task H2_H4_a_batch_above_the_heads_makes_a_file_partial_until_a_later_round_confirms_it()
+    {
+        await PublishAsync(Listed, Rates, "one");
+        HeadRound early = await SettledRoundAsync(batches: 1);
+        await PublishAsync(Listed, Rates, "two");
+        HeadRound late = await SettledRoundAsync(batches: 2);
+        byte[] both = await ExportAsync();
+
+        Assert.Equal([PartialReason.Unconfirmed], Judge(early).Reasons);
+        Assert.Equal(VerdictKind.Whole, Judge(late, early).Kind);
+
+        ProofVerdict Judge(params HeadRound[] rounds)
+        {
+            using MemoryStream file = new();
+            ExportWriter writer = new(file, early.Committee.Cluster, new Topic(Rates));
+            new ProofVerifier(Listed.Cluster) { OnBatch = writer.Write }.Verify(new MemoryStream(both));
+            foreach (HeadRound round in rounds)
+            {
+                writer.Write(round, isComplete: round == early);
+            }
+
+            writer.Complete();
+            return new ProofVerifier(Listed.Cluster).Verify(new MemoryStream(file.ToArray()));
+        }
+    }
+
+    [Fact]
+    public async Task H2_the_export_of_a_busy_topic_is_whole()
+    {
+        await using Publisher publisher = await Listed.OpenPublisherAsync(Rates, cancellationToken: Token);
+        await publisher.PublishAsync("first", Token);
+        using CancellationTokenSource over = new();
+        Task load = Task.Run(async () =>
+        {
+            while (!over.IsCancellationRequested)
+            {
+                await publisher.PublishAsync("more", Token);
+            }
+        });
+
+        for (int i = 0; i < 5; i++)
+        {
+            using MemoryStream file = new();
+            TopicExport export = new(Listed);
+            await export.WriteAsync(Rates, file, cancellationToken: Token);
+            ProofVerdict verdict = new ProofVerifier(Listed.Cluster) { Topic = Rates }.Verify(new MemoryStream(file.ToArray()));
+            Assert.True(verdict.Kind == VerdictKind.Whole, verdict.Summary);
+            Assert.Equal(verdict.Summary, export.Verdict!.Summary);
+        }
+
+        await over.CancelAsync();
+        await load;
+    }
+
+    [Fact]
+    public async Task A_file_without_an_end_is_invalid_after_a_bounded_part()
+    {
+        await PublishAsync(Listed, Rates, "one");
+        byte[] export = await ExportAsync();
+        byte[] header = export[..(42 + Rates.Length)];
+        byte[][] starts = [[], header, export, BitConverter.GetBytes(30 << 20), [.. header, 2, .. BitConverter.GetBytes(1 << 20)]];
+
+        foreach ((byte[] start, byte filler) in starts.SelectMany(_ => (byte[])[0, 1, 7, 255], (start, filler) => (start, filler)))
+        {
+            using EndlessFile file = new(start, filler);
+            Assert.Equal(VerdictKind.Invalid, new ProofVerifier(Listed.Cluster).Verify(file).Kind);
+        }
+    }
+
+    [Fact]
     public async Task A_relay_holds_no_turn_while_it_waits_for_a_reader_and_sends_a_backlog_of_several_turns()
     {
         string[] texts = [.. "abcd".Select(letter => new string(letter, 900_000))];
@@ -143,6 +213,15 @@ public sealed class ProofTests : DirectoryCluster
         Assert.Equal(["first", "own"], (await ReadAsync(Listed, Rates)).Where(text => text.Length < 10).Order(StringComparer.Ordinal));
     }
 
+    /// <summary>Returns a round in which every head names so many batches.</summary>
+    private async Task<HeadRound> SettledRoundAsync(int batches)
+    {
+        HeadRound round = null!;
+        await UntilAsync(async () => (round = await new HeadCalls(Listed.Committees).GetRoundAsync(new Topic(Rates), Token))
+            .Heads.All(head => head.Entries.Sum(entry => (int)entry.End.Value) == batches));
+        return round;
+    }
+
     private async Task GiveShareAsync(string bytes)
     {
         await RestartAsync(text => text.Replace("name: \"acme\"", $"name: \"acme\", retainBytes: {bytes}", StringComparison.Ordinal));
@@ -177,5 +256,24 @@ public sealed class ProofTests : DirectoryCluster
         }
 
         return reader;
+    }
+
+    /// <summary>Repeats one byte after its start, and fails a reader that takes more than the largest receipt.</summary>
+    private sealed class EndlessFile(byte[] start, byte filler) : MemoryStream(start)
+    {
+        private long _filled;
+
+        public override int Read(byte[] buffer, int offset, int count)
+        {
+            if (base.Read(buffer, offset, count) is > 0 and int read)
+            {
+                return read;
+            }
+
+            _filled += count;
+            Assert.InRange(_filled, 0, Receipt.LengthMax);
+            buffer.AsSpan(offset, count).Fill(filler);
+            return count;
+        }
     }
 }

@@ -81,7 +81,8 @@ public sealed class OrderTests : DirectoryCluster
         }
 
         Assert.Equal([("before 0", 0, 0), ("before 1", 1, 0), ("after 0", 2, 1)], proven);
-        Assert.True(reader is { Problems: [], Completeness.IsWhole: true, Order: { FirstBatch: 0, LastBatch: 2, MissingBatches: 0 } });
+        Assert.True(reader is { Problems: [], Order: { FirstBatch: 0, LastBatch: 2, MissingBatches: 0, Charters.Count: 2 } });
+        Assert.Equal("", string.Join(' ', reader.Facts.Judge().Reasons));
         Assert.Equal(Listed.Cluster.OrderOf(new Topic(Bids)), reader.Order.Order.Id);
         Assert.False(Acme.Cluster.MayPublish(CutReader.TopicOf(new Topic(Bids)), _orderers["c@globex"].Identity));
     }

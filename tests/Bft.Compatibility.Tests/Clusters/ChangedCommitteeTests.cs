@@ -72,7 +72,7 @@ public sealed class ChangedCommitteeTests
 
         foreach (string proof in new[] { "orders.receipt", "orders.export" })
         {
-            string[] output = await cluster.RunAsync(Programs.Bft, ["verify", proof, "--show", "--json"]);
+            string[] output = await cluster.RunAsync(Programs.Bft, ["verify", proof, "--show", "--json", "--allow-partial"]);
 
             JsonElement verified = Assert.Single(output.Events("verified"));
             Assert.Equal((2, OrderCount), (verified.GetProperty("epoch").GetInt32(), verified.GetProperty("messages").GetInt32()));

@@ -49,12 +49,15 @@ public sealed class PromiseDataTests
 
         (_, JsonElement[] placed) = await cluster.VerifyAsync("bid.receipt --directory directory.export");
         (JsonElement export, JsonElement[] all) =
-            await cluster.VerifyAsync("bids.export --require-heads --directory directory.export");
+            await cluster.VerifyAsync("bids.export --require-heads --directory directory.export --allow-partial");
 
         Assert.Equal(4, (await File.ReadAllBytesAsync(cluster.Folder.PathOf("bid.receipt")))[VersionOffset]);
         Assert.Equal(Bids(3, 4), placed.Select(WithPosition));
         Assert.Equal(Bids(0, 4), all.Select(WithPosition));
         Assert.Equal(1, export.GetProperty("orders")[0].GetProperty("replacements").GetInt32());
+
+        // That release left out the empty cut with which the second orderer began.
+        Assert.Equal("[\"former-orderers\"]", export.GetProperty("reasons").GetRawText());
     }
 
     /// <summary>The parts share one cluster. Those that wait at the same time use different topics and keys.</summary>

@@ -24,6 +24,13 @@ public sealed class ProofTests(GatewayCluster cluster)
         string batch = $"{topic}/receipts/{next.Stream}:{next.Sequence}";
         using MemoryStream receipt = new(await gateway.Http.GetByteArrayAsync($"{batch}:0?timestamp"));
         Assert.NotNull(new ReceiptReader(receipt, gateway.Client.Cluster.Committee).ReadNext()!.ExistedByMs);
+        foreach ((string expected, int status) in new[] { (gateway.Name, 200), ("other", 422) })
+        {
+            using ByteArrayContent file = new(receipt.ToArray());
+            using HttpResponseMessage verdict = await gateway.Http.PostAsync($"/verify?topic={expected}", file);
+            Assert.Equal(status, (int)verdict.StatusCode);
+        }
+
         Assert.Equal(HttpStatusCode.NotFound, await StatusAsync(gateway, $"{batch}:1"));
         Assert.Equal(HttpStatusCode.BadRequest, await StatusAsync(gateway, $"{topic}/receipts/7"));
         Assert.Equal(HttpStatusCode.BadRequest, await StatusAsync(gateway, $"{topic}/proofs?cursor=AAAA"));

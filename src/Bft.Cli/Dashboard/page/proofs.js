@@ -7,7 +7,17 @@ import { watchEvidence } from "./status.js";
 /** @typedef {import("./status.js").Evidence} Evidence */
 /** @typedef {import("./visit.js").Visit} Visit */
 
+/**
+ * @typedef {object} Verdict
+ * @property {keyof typeof TONES} verdict
+ * @property {string} text
+ * @property {string[]} [details]
+ * @property {import("./message.js").Message[] | null} [messages]
+ * @property {Evidence | null} evidence
+ */
+
 const FILE_BYTES_MAX = 32 * 1024 * 1024;
+const TONES = { whole: ["good", "✓"], valid: ["good", "✓"], partial: ["warn", "!"], invalid: ["bad", "✗"] };
 
 /** @type {File | undefined} A file that was dropped on another page, and waits for this one to open. */
 let dropped;
@@ -98,12 +108,13 @@ async function verdictOn(visit, file) {
   if (file.size > FILE_BYTES_MAX) {
     throw new Error("The file is larger than 32 MiB. Check it with bft verify.");
   }
-  /** @type {{isValid: boolean, text: string, messages: import("./message.js").Message[] | null, evidence: Evidence | null}} */
+  /** @type {Verdict} */
   const verdict = await visit.call("verify", {}, { method: "POST", body: file });
+  const [tone, sign] = TONES[verdict.verdict];
   return [
-    html(
-      "p", { class: `banner ${verdict.isValid ? "good" : "bad"}` },
-      verdict.isValid ? `✓ ${file.name} is valid. ` : `✗ ${file.name} is rejected. `, verdict.text),
+    note(file.name),
+    html("p", { class: `banner ${tone}` }, `${sign} ${verdict.text}`),
+    ...(verdict.details ?? []).map((detail) => html("p", {}, detail)),
     ...(verdict.messages ?? []).map((message) => messageView(message, false)),
     ...(verdict.evidence ? [evidenceView(verdict.evidence)] : []),
   ];

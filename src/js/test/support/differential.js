@@ -2,27 +2,32 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { BftError, Cluster } from 'bft-verifier';
+import { Cluster, verify } from 'bft-verifier';
 import { fixtures, newFile, readText } from './files.js';
 import { mutate, Random } from './mutations.js';
 import { program, run } from './program.js';
-import { verify } from './read.js';
 import { scenario } from './scenarios.js';
 import * as signer from './signer.js';
 
 const seed = process.env.BFT_SEED ?? '1';
 const filesAtOnce = 2500;
 
+/** The line that tests/Bft.Fuzz/Verdicts.cs writes. */
 async function ourVerdict(cluster, bytes) {
-  try {
-    const { batches, messages, report } = await verify(cluster, bytes);
-    const readable = messages.filter(message => message.kind !== 'unreadable');
-    const time = report ? report.completeness?.asOf : batches.at(-1).timestamp?.existedBy;
-    const purged = report?.completeness?.purgeCounter ? 1 : 0;
-    return `valid ${messages.length} ${readable.length} ${Number(time ?? 0)} ${purged}`;
-  } catch (error) {
-    return error instanceof BftError ? `invalid ${error.message}` : `crashed ${error.stack}`;
-  }
+  const batches = [];
+  const keep = batch => batches.push(batch);
+  const { kind, reasons, summary, report } = await verify(cluster, bytes, { onBatch: keep, onReceipt: keep })
+    .catch(error => ({ kind: 'crashed', summary: error.stack }));
+  if (kind === 'invalid' || kind === 'crashed') return `${kind} ${summary}`;
+  const messages = batches.flatMap(batch => batch.messages);
+  const heads = report?.completeness;
+  const numbers = [
+    messages.length, messages.filter(message => message.kind !== 'unreadable').length,
+    (report ? heads : batches.at(-1).timestamp)?.existedBy ?? 0,
+    heads?.unconfirmed.reduce((sum, slots) => sum + slots.last - slots.first + 1n, 0n) ?? 0,
+    heads?.appendOnly?.coversAll ?? 0, report?.streams.filter(stream => stream.signed).length ?? 0,
+  ];
+  return `${kind} [${reasons}] ${numbers.map(Number).join(' ')} ${summary}`;
 }
 
 async function theirVerdicts(yaml, files) {
@@ -46,7 +51,7 @@ function failWith(yaml, disagreements) {
 async function compare(t, yaml, count, make) {
   const cluster = await Cluster.parse(yaml);
   const disagreements = [];
-  let valid = 0;
+  const kinds = { whole: 0, partial: 0, valid: 0, invalid: 0 };
   for (let first = 0; first < count && disagreements.length < 1000; first += filesAtOnce) {
     const length = Math.min(filesAtOnce, count - first);
     const files = Array.from({ length }, (_, i) => make(new Random(`${seed} ${first + i}`), first + i));
@@ -56,19 +61,29 @@ async function compare(t, yaml, count, make) {
       for (const [i, file] of queue) {
         const ours = await ourVerdict(cluster, file.bytes);
         const theirs = verdicts[i];
-        if (ours.startsWith('valid')) valid++;
+        kinds[ours.split(' ')[0]]++;
         if (ours.startsWith('invalid') && theirs.startsWith('invalid')) continue;
         if (ours !== theirs) disagreements.push({ ...file, ours, theirs });
       }
     }));
   }
   if (disagreements.length > 0) failWith(yaml, disagreements);
-  t.diagnostic(`The verifiers agree on ${count} files, of which ${valid} are valid.`);
-  assert.ok(valid > count / 50 && valid < count * 0.9, 'The files must test both verdicts.');
+  t.diagnostic(`The verifiers agree on ${count} files: ${JSON.stringify(kinds)}`);
+  return kinds;
+}
+
+async function compareMany(t, yaml, count, make) {
+  const genuine = count - (await compare(t, yaml, count, make)).invalid;
+  assert.ok(genuine > count / 50 && genuine < count * 0.9, 'The files must test genuine and invalid ones.');
+}
+
+/** Fails unless both verifiers say the same about each of these files. */
+export function compareFiles(t, yaml, files) {
+  return compare(t, yaml, files.length, (_, i) => files[i]);
 }
 
 export function compareMutations(t, yaml, files, count) {
-  return compare(t, yaml, files.length + count, (random, i) => files[i] ?? mutate(random, files));
+  return compareMany(t, yaml, files.length + count, (random, i) => files[i] ?? mutate(random, files));
 }
 
 export async function compareFixtures(t, count) {
@@ -84,20 +99,7 @@ export async function compareFixtures(t, count) {
   }
 }
 
-/** Compares what `bft verify --json` says about the heads of a valid signed export. Returns whether it is whole. */
-export async function compareHeads(bytes) {
-  const { completeness } = (await verify(await Cluster.parse(signer.yaml), bytes)).report;
-  const { whole, unconfirmed, undated, purgeCounter, deleted } = completeness;
-  const { stdout } = await run(program(),
-    ['verify', newFile('export', bytes), '--cluster', newFile('cluster.yaml', signer.yaml), '--json']);
-  const theirs = JSON.parse(stdout);
-  assert.deepEqual([theirs.whole, theirs.purged], [whole, purgeCounter > 0n || deleted.length > 0]);
-  assert.deepEqual(theirs.heads.unconfirmed.toSorted(), unconfirmed.map(slots => slots.stream).sort());
-  assert.equal(theirs.heads.unnamedBatches, undated.reduce((sum, it) => sum + Number(it.last - it.first) + 1, 0));
-  return whole;
-}
-
 export function compareScenarios(t, count) {
-  return compare(t, signer.yaml, count, random =>
+  return compareMany(t, signer.yaml, count, random =>
     random.oneIn(3) ? mutate(random, [scenario(random), scenario(random)]) : scenario(random));
 }

@@ -1,6 +1,6 @@
 // Proofs of orders: those that real orderers have made, and a writer for what they would never sign.
 import { packageRoot, readText } from './files.js';
-import { cat, id, keyOf, receipt, sha, sized, tag, u16, u32, u64, yaml, zeros } from './signer.js';
+import { cat, id, keyOf, receipt, sha, sized, tag, u16, u32, u64, Writer, yaml, zeros } from './signer.js';
 
 const saved = JSON.parse(readText(packageRoot, 'test/ordered.json'));
 const files = saved.files.map(({ name, base64 }) => ({ name, bytes: Buffer.from(base64, 'base64') }));
@@ -31,6 +31,11 @@ export class Order {
     return cat(vote, [signers.length], ...signatures);
   }
 
+  /** What stands before the cut in a proof. */
+  prefix() {
+    return cat(this.genesis, [this.#replacements.length], ...this.#replacements);
+  }
+
   cut(batches, options = {}) {
     const { height = this.#height + 1, previous = this.previous, first = this.#end, next } = options;
     const runs = batches.map(({ stream, sequence }) =>
@@ -38,7 +43,7 @@ export class Order {
     const cut = cat(u64(height), previous, u64(first), ...Array(5).fill(u64(0)), zeros, u16(runs.length), ...runs,
       next ? cat([1], charter(next), this.#votes(3, 0, sha(charter(next)), {})) : [0]);
     const voted = cat(cut, this.#votes(2, height, sha(cut), options));
-    const proof = cat(this.genesis, [this.#replacements.length], ...this.#replacements, voted);
+    const proof = cat(this.prefix(), voted);
     this.#height = height;
     this.#end = first + runs.length;
     this.previous = sha(cut);
@@ -55,3 +60,13 @@ export class Order {
 
 /** Turns a receipt of version 1 into one of version 4, which has no chain and no timestamp. */
 export const orderedReceipt = (batch, proof) => sized(u32, cat([4], u32(0), receipt(batch).subarray(5), [0], proof));
+
+/** Takes proofs of cuts and batches, in the file's order. */
+export function exportOf(parts, heads) {
+  const writer = new Writer();
+  for (const part of parts) {
+    if (Buffer.isBuffer(part)) writer.record(10, part);
+    else writer.batches([part]);
+  }
+  return (heads ? writer.round(heads) : writer).finish();
+}

@@ -46,13 +46,13 @@ export function honest(writer, { unread, every }) {
 
 /** For each fault, the code that a subscriber must report, and the relay's script. */
 export const faults = {
-  'alters a message': ['altered', w => w.batches([a, { ...b, chunks: [b.chunks[0], message('x')] }])],
-  'drops a batch': ['gap', w => w.batches([a, c])],
-  'drops the last batch': ['incomplete', w => w.batches([a, b]).round({ entries: [first.entry()] })],
-  'reorders batches': ['gap', w => w.batches([b, a, c])],
-  'reorders linked streams': ['gap', w => w.batches([a, ...linked.batches, b, c])],
-  'repeats a batch': ['order', w => w.batches([a, b, b])],
-  'hides a stream': ['incomplete', w => w.batches([a, b, c, ...linked.batches]).round({ entries })],
+  'alters a message': ['altered', w => w.named([a, { ...b, chunks: [b.chunks[0], message('x')] }])],
+  'drops a batch': ['gap', w => w.named([a, c])],
+  'drops the last batch': ['incomplete', w => w.named([a, b]).round({ entries: [first.entry()] })],
+  'reorders batches': ['gap', w => w.named([b, a, c])],
+  'reorders linked streams': ['gap', w => w.named([a, ...linked.batches, b, c])],
+  'repeats a batch': ['order', w => w.named([a, b, b])],
+  'hides a stream': ['incomplete', w => w.named([a, b, c, ...linked.batches]).round({ entries })],
   'hides a stream with one witness': ['incomplete', w => w.round([{}, { entries }, { entries }])],
   'hides a stream in the list': ['altered', w =>
     w.round({ entries }, false).record(7, other.entry({ end: 0 }).bytes).round({ entries })],
@@ -71,5 +71,5 @@ export const faults = {
   'announces a huge record': ['too-large', (w, { response }) =>
     response.write(Buffer.concat([w.take(), Buffer.of(2), u32(-1)]))],
   'sends another topic': ['unexpected', (w, { response }) => response.end(new Writer('other').take())],
-  'closes the connection': ['relay', (w, { response }) => response.end(w.batches([a]).take())],
+  'closes the connection': ['relay', (w, { response }) => response.end(w.named([a]).take())],
 };

@@ -1,7 +1,7 @@
 // Seeded proofs with good signatures and doubtful content. Mutations alone stop at the first signature, and so never
 // reach the rules for faulty publishers and for heads that disagree.
 import { mutateBytes } from './mutations.js';
-import { cat, chain, message, receipt, sha, Stream, u32, Writer } from './signer.js';
+import { cat, chain, keyOf, message, receipt, sha, Stream, u32, Writer } from './signer.js';
 
 const block = Buffer.from('6f2c010000006101000f506161616161', 'hex');
 const oddLengths = [0, 15, 16, 44, 46, 20_000, 2 << 20, 3 << 20];
@@ -35,16 +35,19 @@ function randomEntry(random, stream) {
 
 function randomHeads(random, streams, count, epoch) {
   const purge = random.pick([0, 0, 0, 5, 10, 20, 40]);
-  const agreed = streams.map(stream => randomEntry(random, stream));
+  // Heads that disagree at random would hardly ever make a file whole.
+  const isCalm = random.oneIn(3);
+  const agreed = streams.map(stream => isCalm && !random.oneIn(4) ? stream.entry() : randomEntry(random, stream));
+  const promise = () => ({ promised: random.pick([0, 15]), age: random.pick([0, 60, 3_000_000_000, -1]) });
+  const promised = promise();
   const oddities = [{ witness: 0 }, { witness: 4 }, { epoch: 1 }, { nonce: sha('other') }, { topic: 'other' },
     { age: 3_153_600_001 }, { time: 253_402_300_800_000 }, { purge: 2n ** 62n }, { promised: 2n ** 62n }];
   return Array.from({ length: count }, () => ({
     epoch,
     time: start + random.below(10_000),
-    purge: random.oneIn(3) ? random.pick([0, 10]) : purge,
-    promised: random.pick([0, 15]),
-    age: random.pick([0, 60, -1]),
-    entries: agreed.map(entry => random.oneIn(4) ? randomEntry(random, entry.stream) : entry),
+    purge: isCalm ? 0 : random.oneIn(3) ? random.pick([0, 10]) : purge,
+    ...isCalm ? promised : promise(),
+    entries: agreed.map(entry => !isCalm && random.oneIn(4) ? randomEntry(random, entry.stream) : entry),
     ...random.oneIn(40) && random.pick(oddities),
   }));
 }
@@ -70,22 +73,26 @@ function randomReceipt(random, streams, epochs) {
 }
 
 function randomExport(random, streams, epochs) {
-  const writer = new Writer();
+  const writer = new Writer('news', random.oneIn(10) ? 1 : 2);
+  const restores = epochs > 0 && random.oneIn(3) ? [epochs] : undefined;
   const round = complete => {
     const heads = randomHeads(random, streams, random.oneIn(20) ? 2 : 3 + random.below(2), random.below(epochs + 1));
-    writer.round(heads.map(head => ({ ...head, entries: head.entries.filter(() => !random.oneIn(6)) })), complete);
+    const listed = head => head.entries.filter(() => !random.oneIn(10));
+    writer.round(heads.map(head => ({ ...head, restores, entries: listed(head) })), complete);
   };
   const hasHeads = !random.oneIn(3);
-  if (epochs > 0) writer.record(5, chain(epochs));
+  if (epochs > 0) writer.record(5, chain(epochs, { restores }));
   if (random.oneIn(20)) writer.record(5, chain(random.below(3), random.pick([{}, { family: 'thief' }, { kind: 1 }])));
   for (const stream of random.oneIn(8) ? streams.toReversed() : streams) {
     if (hasHeads && random.oneIn(5)) round(random.oneIn(8));
     if (random.oneIn(6)) continue;
-    writer.proof(stream.batches, randomAcks(random, epochs));
+    writer.proof(stream.batches, { ...randomAcks(random, epochs), restores });
     for (const batch of stream.batches.filter(() => !random.oneIn(10))) writer.body(batch);
   }
+  if (hasHeads && random.oneIn(3)) round(false);
   if (hasHeads) round(!random.oneIn(20));
-  return writer.finish(streams.flatMap(stream => stream.link && random.oneIn(10) ? [stream.link] : []));
+  const sign = ({ key }, statement) => random.oneIn(2) ? [] : (random.oneIn(20) ? keyOf('eve') : key).sign(statement);
+  return writer.finish(streams.flatMap(stream => stream.link && random.oneIn(10) ? [stream.link] : []), sign);
 }
 
 export function scenario(random) {

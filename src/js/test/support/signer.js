@@ -166,8 +166,8 @@ export class Writer {
   #contents = new Map();
   #list = [];
 
-  constructor(topic = 'news') {
-    this.#parts = [cat('BFTEXPRT', [1], id, [Buffer.byteLength(topic)], topic)];
+  constructor(topic = 'news', version = 2) {
+    this.#parts = [cat('BFTEXPRT', [version], id, [Buffer.byteLength(topic)], topic)];
   }
 
   record(kind, ...parts) {
@@ -180,9 +180,9 @@ export class Writer {
     return this.record(1, certificate(batches.at(-1), { base: batches[0].sequence, ...options }), ...statements);
   }
 
-  body({ stream, sequence, chunks }) {
+  body({ stream, sequence, chunks, statement }) {
     const name = stream.id.toString('hex');
-    this.#contents.set(name, { stream, first: sequence, ...this.#contents.get(name), last: sequence });
+    this.#contents.set(name, { stream, first: sequence, ...this.#contents.get(name), last: sequence, statement });
     return this.record(2, stream.id, u64(sequence), u64(this.#count++), ...chunks);
   }
 
@@ -205,13 +205,24 @@ export class Writer {
     return this.record(9, [complete ? 1 : 0]);
   }
 
+  /** Writes batches after a round that names them, because a feed's reader holds back all others. */
+  named(batches, fields = {}) {
+    const ends = new Map(batches.map(({ stream }) =>
+      [stream, 1 + Math.max(...batches.filter(batch => batch.stream === stream).map(batch => batch.sequence))]));
+    const entries = [...ends].map(([stream, end]) => stream.entry({ end }));
+    return this.round({ ...fields, entries: [...entries, ...fields.entries ?? []] }, false).batches(batches);
+  }
+
   /** The bytes since the last call. */
   take() {
     return Buffer.concat(this.#parts.splice(0));
   }
 
-  finish(omitted = []) {
-    for (const { stream, first, last } of this.#contents.values()) this.record(3, stream.id, u64(first), u64(last));
+  /** `sign` returns what follows a stream's line in the table of contents. The default needs no publisher's key. */
+  finish(omitted = [], sign = () => []) {
+    for (const { stream, first, last, statement } of this.#contents.values()) {
+      this.record(3, stream.id, u64(first), u64(last), sign(stream, statement));
+    }
     for (const { stream, sequence } of omitted) this.record(6, stream.id, u64(0), u64(sequence));
     return this.record(4).take();
   }

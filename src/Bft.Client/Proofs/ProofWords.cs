@@ -1,0 +1,28 @@
+using System.Globalization;
+using Bft.Protocol.Model;
+
+namespace Bft.Client;
+
+/// <summary>How a verdict writes names and times. The TypeScript package writes them alike.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public static class ProofWords
+{
+    /// <summary>Quotes a topic's name. One that is not plain ASCII can look like another, so it is also spelled out.</summary>
+    public static string Name(Topic topic)
+    {
+        string quoted = topic.Name.Replace(@"\", @"\\", StringComparison.Ordinal).Replace("\"", "\\\"", StringComparison.Ordinal);
+        string spelled = string.Concat(quoted.Select(letter => letter is >= ' ' and <= '~' ? $"{letter}" : $@"\u{(int)letter:x4}"));
+        return spelled == quoted ? $"\"{quoted}\"" : $"\"{PlainText.Escape(quoted)}\" (not plain ASCII: \"{spelled}\")";
+    }
+
+    /// <summary>Writes a time in UTC, to the millisecond.</summary>
+    public static string Time(DateTimeOffset time) => FormattableString.Invariant($"{time.UtcDateTime:yyyy-MM-dd HH:mm:ss.fff} UTC");
+
+    internal static string Age(TimeSpan age) =>
+        age.Ticks % TimeSpan.TicksPerDay == 0 ? Count((long)age.TotalDays, "day")
+        : age.Ticks % TimeSpan.TicksPerHour == 0 ? Count((long)age.TotalHours, "hour")
+        : Count((long)age.TotalSeconds, "second");
+
+    internal static string Count(long number, string noun) =>
+        string.Create(CultureInfo.InvariantCulture, $"{number:N0} {noun}{(number == 1 ? "" : "s")}");
+}

@@ -1,0 +1,108 @@
+// The names that an export of the directory gives to keys (D4). This package uses nothing else of the directory.
+import type { Batch } from './batch.js';
+import { concat, fromHex, tag, topicBytes } from './bytes.js';
+import type { Cluster } from './cluster.js';
+import { isSigned } from './ed25519.js';
+import { BftError, check } from './errors.js';
+import { readExport } from './export.js';
+import type { Source } from './input.js';
+import { Reader } from './reader.js';
+
+export const directoryTopic = '$bft/directory';
+const changeTag = tag('bft.directory');
+const nameTag = tag('bft.name');
+const client = 1;
+const retiredKey = 4;
+
+export interface Names {
+  /** The directory may have changed since. */
+  asOf: Date;
+  /** For each key, all names that an admin in cluster.yaml has given it, and whether one has retired it. */
+  keys: Map<string, { names: string[]; retired: boolean }>;
+}
+
+interface Claim {
+  kind: number;
+  name: string;
+  key: string;
+  proof: Uint8Array;
+}
+
+/** Takes the file of `bft export '$bft/directory'`. It must be whole, or it could hide that a key is retired. */
+export async function readNames(cluster: Cluster, source: Source): Promise<Names> {
+  const keys: Names['keys'] = new Map();
+  let asOf: Date | undefined;
+  for await (const event of readExport(cluster, source, { topic: directoryTopic })) {
+    if (event.kind === 'end') {
+      check(event.report.verdict.kind === 'whole', 'incomplete', event.report.verdict.summary);
+      asOf = event.report.verdict.asOf;
+    }
+    if (event.kind !== 'batch') continue;
+    for (const { kind, name, key } of await provenClaims(cluster, event.batch)) {
+      const known = keys.get(key) ?? { names: [], retired: false };
+      if (!known.names.includes(name)) known.names.push(name);
+      if (kind === retiredKey) known.retired = true;
+      keys.set(key, known);
+    }
+  }
+  return { asOf: asOf!, keys };
+}
+
+/** D2 to D4: a name needs the signatures of a present admin of its organisation, and of the key itself. */
+async function provenClaims(cluster: Cluster, { publisher, messages }: Batch): Promise<Claim[]> {
+  const [message] = messages;
+  if (messages.length !== 1 || message?.kind !== 'plain') return [];
+  const signed = message.payload.subarray(0, -64);
+  const change = readChange(cluster, signed);
+  if (!change || cluster.organisationOf(publisher) !== change.organisation) return [];
+  if (!await isSigned(publisher, signed, message.payload.subarray(-64))) return [];
+  const proven: Claim[] = [];
+  for (const claim of change.claims.filter(({ name }) => name.endsWith(`@${change.organisation}`))) {
+    const isFor = (id: Uint8Array) => isSigned(claim.key, concat([nameTag, id, topicBytes(claim.name)]), claim.proof);
+    const holds = await isFor(cluster.idBytes) || await isFor(fromHex('0'.repeat(64)));
+    if (holds && !cluster.listsName(claim.name)) proven.push(claim);
+  }
+  return proven;
+}
+
+/** Anybody who may publish there can send nonsense, which every party ignores. */
+function readChange(cluster: Cluster, bytes: Uint8Array) {
+  try {
+    const reader = new Reader(bytes, 'A change');
+    reader.tag(changeTag);
+    reader.require(reader.id() === cluster.id, 'it is of another cluster');
+    const organisation = reader.topic();
+    reader.u64(); // the time
+    const claims = Array.from({ length: reader.u16() }, () => readRecord(reader));
+    return { organisation, claims: claims.filter(claim => claim !== undefined) };
+  } catch (error) {
+    if (error instanceof BftError) return undefined;
+    throw error;
+  }
+}
+
+/** Records have no lengths, so each must be read to find the next. */
+function readRecord(reader: Reader): Claim | undefined {
+  const kind = reader.u8();
+  reader.u64(); // the version
+  const name = reader.topic();
+  const skipNames = (each = 1) => {
+    for (let left = each * reader.u16(); left > 0; left--) reader.bytes(reader.u16());
+  };
+  if (kind === client || kind === retiredKey) {
+    const claim = { kind, name, key: reader.id(), proof: reader.bytes(64) };
+    reader.bytes(kind === client ? 3 * 8 : 0);
+    return claim;
+  }
+  if (kind === 2 || kind === 3) {
+    skipNames();
+    skipNames();
+    reader.bytes(kind === 2 ? 3 * 8 : 0);
+  } else if (kind === 7) {
+    reader.bytes(name.startsWith('$bft/order/') ? 8 + 32 : 8);
+  } else {
+    // The kinds 8 to 10 never share a change with clients.
+    reader.require([5, 6, 129, 130, 131, 194].includes(kind), 'it names no clients');
+  }
+  return undefined;
+}
