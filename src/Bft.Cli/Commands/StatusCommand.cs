@@ -30,10 +30,10 @@ internal static class StatusCommand
               Tip N     the stream's last certified batch that witness N stores without a gap
 
             Exit codes:
-               0  a quorum of witnesses is serving
+               0  a quorum of witnesses is serving, with room on their disks and no damaged records
                2  no witness answered
               10  the witnesses refused this identity
-              12  fewer than a quorum are serving
+              12  fewer than a quorum are serving like that
             """,
     };
 

@@ -22,13 +22,15 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
     private readonly int _answering = answers.Count(answer => answer.Status is not null);
     private readonly int _serving = answers.Count(answer => answer.Status is { State: WitnessState.Serving });
     private readonly int _full = answers.Count(answer => answer.Status is { State: WitnessState.Serving, IsDiskFull: true });
+    private readonly int _sound = answers.Count(answer => answer.Status is { State: WitnessState.Serving, IsDiskFull: false, DamagedCount: 0 });
     private readonly int _refusing = answers.Count(answer => answer.IsRefusal);
 
-    /// <summary>Whether what is published now can be certified, as far as this client is told.</summary>
+    /// <summary>Whether a quorum can certify what is published now and serve what it has stored, as far as this client is told.</summary>
+    /// <remarks>A single witness does not decide that, because it may lie.</remarks>
     public ExitCode Code =>
         IsRefused ? ExitCode.Invalid
         : _answering == 0 ? ExitCode.Unreachable
-        : _serving - _full < Quorum ? ExitCode.UnderQuorum
+        : _sound < Quorum ? ExitCode.UnderQuorum
         : ExitCode.Ok;
 
     private int Quorum => cluster.Committee.Size.Quorum;
@@ -63,6 +65,9 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
                     + $"but a quorum is {Quorum}. Nothing can be published until more are serving."
             : _serving - _full < Quorum
                 ? $"[red]✗[/] The disk is full at {_full} of {answers.Length} witnesses. Readers go on, and publishers wait for room."
+            : _sound < Quorum
+                ? $"[red]✗[/] Only {_sound} of {answers.Length} witnesses serve without damaged records, but a quorum is {Quorum}. "
+                    + "Some stored messages may be unreadable."
             : $"[green]✓[/] {_answering} of {answers.Length} witnesses answered and {_serving - _full} can acknowledge batches; "
                 + $"a quorum is {Quorum}.");
         console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  The committee is in epoch {cluster.Committee.Epoch.Value}."));

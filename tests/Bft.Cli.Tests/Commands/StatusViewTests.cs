@@ -71,6 +71,27 @@ public sealed class StatusViewTests
         Assert.Equal(code, (int)view.Code);
     }
 
+    [Theory]
+    [InlineData(1, 0, "✓ 4 of 4")]
+    [InlineData(2, 12, "✗ Only 2 of 4 witnesses serve without damaged records")]
+    public void A_witness_with_damage_does_not_count_towards_the_quorum(int damaged, int code, string line)
+    {
+        using TestCluster cluster = new();
+        using StringWriter written = new();
+        IAnsiConsole console = AnsiConsole.Create(new AnsiConsoleSettings { Out = new AnsiConsoleOutput(written), Ansi = AnsiSupport.No });
+        console.Profile.Width = 200;
+        StatusView view = new(cluster.Folder.Load(), [.. Enumerable.Range(0, 4).Select(index => new WitnessHealth(
+            new WitnessIndex(index),
+            new StatusFrame(new WitnessIndex(index), WitnessState.Serving, "") { DamagedCount = index < damaged ? 1 : 0 },
+            null,
+            default))]);
+
+        view.Show(console);
+
+        Assert.Contains(line, written.ToString(), StringComparison.Ordinal);
+        Assert.Equal(code, (int)view.Code);
+    }
+
     [Fact]
     public void A_stalled_witness_does_not_count_and_its_words_are_escaped()
     {
