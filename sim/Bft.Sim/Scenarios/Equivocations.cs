@@ -27,6 +27,10 @@ internal static class Equivocations
         {
             Byzantine = [AdversaryKind.Twins, AdversaryKind.Twins], ChaosMilliseconds = 8_000,
         }, "certificates on both sides") { Direct = Control, MustBeSeen = true },
+        new("cursor-meets-other-history", "f + 1 twins keep two histories, and a reader restarts on the other one, as after an undeclared restore", Small with
+        {
+            Byzantine = [AdversaryKind.Twins, AdversaryKind.Twins], ChaosMilliseconds = 8_000,
+        }, "cursor restarted on another history") { Direct = OtherHistory },
     ];
 
     private static void AlongAPartition(Stage stage)
@@ -145,6 +149,32 @@ internal static class Equivocations
         stage.When(
             () => stage.Cluster.Witnesses.Where(witness => witness.IsByzantine).All(half => half.IsUp && half.Mark > 2),
             () => stage.Reached("both halves acked"));
+    }
+
+    /// <summary>R1: the other history is one batch longer, so only the digest that the cursor has saved tells them apart.</summary>
+    private static void OtherHistory(Stage stage)
+    {
+        ConspiringPublisher puppet = stage.Puppet;
+        ReceiverParty reader = stage.Receivers.OfType<ReceiverParty>().First();
+        stage.TakeSides();
+        stage.At(2_000, () => stage.Cluster.Sides.Split(6_000_000_000));
+        stage.At(2_800, () =>
+        {
+            Branch one = puppet.Begin(reader.Topic, 0);
+            Branch other = puppet.Fork(one, 0, 1);
+            foreach (Branch branch in (Branch[])[one, other, other])
+            {
+                VerifiedBatch batch = puppet.Extend(branch);
+                stage.Every(0, 200, () => puppet.Send(batch, puppet.WitnessesOf(branch.Side)));
+            }
+
+            stage.When(() => reader.SavedStreams.Contains(one.Header.Id) && stage.IsStored(other.Batches[1].Reference), () =>
+            {
+                stage.Cluster.Sides[reader] = 1;
+                stage.Cluster.Faults.OnStopped(reader, "it moves to the other side");
+                stage.Reached("cursor restarted on another history");
+            });
+        });
     }
 
     private static void Control(Stage stage)

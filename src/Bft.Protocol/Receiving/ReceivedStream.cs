@@ -20,7 +20,11 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
     private bool _isOfTopic = start.Next > Sequence.Zero;
     private Sequence? _linked; // the highest slot that a covered link or a known end leads to
     private bool _isWanted; // it was asked for, and nothing came of that yet
-    private Digest? _last = start.Last == default || start.MessagesTaken > 0 ? null : start.Last;
+    private Digest? _last =
+#if PLANTED
+        Planted.Is("cursor-forgets-its-digest") ? null :
+#endif
+        start.Last == default || start.MessagesTaken > 0 ? null : start.Last;
 
     public StreamId Id => id;
 
