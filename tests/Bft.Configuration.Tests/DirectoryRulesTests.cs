@@ -303,6 +303,37 @@ public sealed class DirectoryRulesTests
     }
 
     [Theory]
+    [InlineData("acme/a", false)]
+    [InlineData("acme/*", false)]
+    [InlineData("acme/a", true)]
+    public void D2_a_removed_topic_stays_closed_while_the_wider_entry_has_other_readers(string pattern, bool prunes)
+    {
+        Topic topic = new("acme/a");
+        Change(edit => edit.SetTopic(new(pattern, ["listed"], [])));
+
+        DirectoryEdit removal = Change(edit =>
+        {
+            if (prunes)
+            {
+                edit.Apply(DirectoryFile.Parse("topics: {}", "f"), prune: true);
+            }
+            else
+            {
+                edit.RemoveTopic(pattern);
+            }
+        });
+
+        Assert.Contains("`bft topic add`", Assert.Single(removal.Notes), StringComparison.Ordinal);
+        Assert.Empty(Change(edit => edit.RemoveTopic(pattern)).Changes);
+        Assert.Empty(Cluster.Directory.Topics);
+        Assert.True(Cluster.PolicyFor(topic) is { Readers.Count: 0, Publishers.Count: 0 });
+
+        Change(edit => edit.SetTopic(new(pattern, ["listed"], ["*"])));
+        Change(edit => edit.RemoveTopic(pattern));
+        Assert.Equal("*", Cluster.PolicyFor(topic)!.Pattern);
+    }
+
+    [Theory]
     [InlineData("reply/gone")]
     [InlineData("gateway/gone")]
     public void The_private_topics_of_a_client_that_left_cluster_yaml_fall_under_no_wider_entry(string name) =>

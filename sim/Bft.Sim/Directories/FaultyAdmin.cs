@@ -52,7 +52,7 @@ internal sealed class FaultyAdmin(SimulatedCluster cluster, int id, string name)
             1 => any with { Name = own.Name },
             2 => new RetiredKey(lot.Of([any.Name, own.Name]), any.Key, any.Proof),
             3 => new Removal(EntryKind.Client, any.Name),
-            4 => new Removal(EntryKind.Topic, topic),
+            4 => new Removal(EntryKind.Topic, topic) { StaysClosed = topic == "b/0" },
             5 => World.Sign(lot.Of([4, 6]), "twice@b"),
             6 or 7 or 8 => own,
             _ => new DirectoryTopic(topic, [lot.Of(["*", "*@b"])], [lot.Of(["*", own.Name])]),

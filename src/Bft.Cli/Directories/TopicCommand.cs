@@ -108,7 +108,12 @@ internal static class TopicCommand
                 DirectoryRun.Changing(Remove, WordOf))
             {
                 Takes = [Name, Keep, .. DirectoryRun.ToChange],
-                Examples = "Examples:\n  bft topic remove acme/orders",
+                Examples = """
+                    Examples:
+                      bft topic remove acme/orders
+
+                    If a wider entry, such as "*", has other readers, the topic stays closed until `bft topic add`.
+                    """,
             },
         };
         HelpWithExamples.Add(command, """

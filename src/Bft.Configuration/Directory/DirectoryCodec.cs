@@ -16,6 +16,7 @@ internal static class DirectoryCodec
 
     private const int RemovalBit = 0x80;
     private const int PurgedTopicRemoval = 0xC2;
+    private const int ClosedTopicRemoval = 0xE2;
     private const long SecondsMax = 36_500L * 24 * 60 * 60;
 
     public delegate T ReadItem<T>(ref StatementReader reader);
@@ -52,7 +53,8 @@ internal static class DirectoryCodec
 
     public static void Record(this BinaryWriter writer, DirectoryRecord record)
     {
-        writer.Write((byte)(record.Entry is Removal { HasPurged: true } ? PurgedTopicRemoval
+        writer.Write((byte)(record.Entry is Removal { StaysClosed: true } ? ClosedTopicRemoval
+            : record.Entry is Removal { HasPurged: true } ? PurgedTopicRemoval
             : (int)record.Entry.Id.Kind | (record.Entry is Removal ? RemovalBit : 0)));
         writer.Write(record.Version);
         writer.Name(record.Entry.Name);
@@ -144,6 +146,7 @@ internal static class DirectoryCodec
                 name, genesis, Charter.Read(ref reader),
                 ReadList(ref reader, TopicOrder.FormerMax, static (ref StatementReader from) => from.PublicKey())),
             (EntryKind)PurgedTopicRemoval => new Removal(EntryKind.Topic, name) { HasPurged = true },
+            (EntryKind)ClosedTopicRemoval => new Removal(EntryKind.Topic, name) { HasPurged = true, StaysClosed = true },
             _ => new Removal((EntryKind)(first ^ RemovalBit), name),
         };
         reader.Require(entry is not Removal { Kind: (< EntryKind.Client or > EntryKind.Group) and not EntryKind.Order }

@@ -77,8 +77,8 @@ public sealed partial class DirectoryEdit
 
         return changes;
 
-        static int FormatOf(DirectoryRecord record) =>
-            record.Entry.Id.Kind switch { < EntryKind.Consumers => 1, < EntryKind.Subjects => 2, _ => 3 };
+        static int FormatOf(DirectoryRecord record) => record.Entry is Removal { StaysClosed: true } ? 3
+            : record.Entry.Id.Kind switch { < EntryKind.Consumers => 1, < EntryKind.Subjects => 2, _ => 3 };
     }
 
     /// <summary>
@@ -352,7 +352,7 @@ public sealed partial class DirectoryEdit
         _closed.UnionWith([known.Id, .. topics.Select(name => new EntryId(EntryKind.Topic, name))]);
         foreach (string name in topics)
         {
-            if (FindOrClosed(new(EntryKind.Topic, name)) is DirectoryTopic)
+            if (FindOrClosed(new(EntryKind.Topic, name)) is DirectoryTopic or Removal { StaysClosed: true })
             {
                 Put(new Removal(EntryKind.Topic, name));
             }

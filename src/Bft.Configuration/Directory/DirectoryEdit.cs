@@ -167,6 +167,7 @@ public sealed partial class DirectoryEdit
     }
 
     /// <summary>Removes an entry, and purges the topics to which it applied.</summary>
+    /// <remarks>If a wider entry has other readers, those topics stay closed until they get an entry again.</remarks>
     /// <param name="pattern">The entry's name or pattern.</param>
     /// <param name="keepMessages">
     /// Purges nothing. If a wider entry would then show the messages to other readers, the entry stays, and admits nobody.
@@ -176,6 +177,7 @@ public sealed partial class DirectoryEdit
         if (!keepMessages || FindOrClosed(new(EntryKind.Topic, pattern)) is not DirectoryTopic known || WhyExposed([known]) is not { } why)
         {
             RemoveTopic(pattern, spared: keepMessages ? [pattern] : []);
+            KeepRemovedClosed();
             return;
         }
 
@@ -259,6 +261,7 @@ public sealed partial class DirectoryEdit
             Decide(owner, isAccepted);
         }
 
+        KeepRemovedClosed();
         if (moved is not [] && WhyExposed(moved) is { } exposed)
         {
             Refuse($"{exposed} Keep the entry in the file. To open its messages, give it those readers first.");
@@ -321,6 +324,9 @@ public sealed partial class DirectoryEdit
     {
         switch (lost)
         {
+            case Removal { StaysClosed: true } when FindTopic(lost.Name) is null:
+                Put(new DirectoryTopic(lost.Name, [], []));
+                break;
             case Removal { Kind: EntryKind.Topic }:
                 RemoveTopic(lost.Name, keepMessages: true);
                 break;
@@ -339,21 +345,36 @@ public sealed partial class DirectoryEdit
         }
     }
 
-    /// <summary>D2: returns a sentence if other clients could read the messages of these entries once they are gone, or else null.</summary>
+    /// <summary>D2: returns a sentence if an entry's topics have other readers in settings that lack it, or else null.</summary>
+    private static string? WhyExposed(DirectoryTopic entry, ClusterFile after)
+    {
+        // D5: an entry of cluster.yaml has applied all along.
+        return after.EntryFor(new Topic(entry.Name), out PolicySource source) is { } wider && (source != PolicySource.File || wider.Name == "*")
+            && string.Join(", ", DirectoryNames.Beyond(wider.Readers, entry.Readers)) is { Length: > 0 } others
+                ? $"The messages of '{entry.Name}' would fall under the entry '{wider.Name}', which lets {others} read them."
+                : null;
+    }
+
     private string? WhyExposed(DirectoryTopic[] entries)
     {
         ClusterFile after = Preview(without: entries);
-        foreach (DirectoryTopic entry in entries)
+        return entries.Select(entry => WhyExposed(entry, after)).FirstOrDefault(why => why is not null);
+    }
+
+    /// <summary>D2: the publishers of a removed topic go on, and do not know that others could now read what they send.</summary>
+    private void KeepRemovedClosed()
+    {
+        _replay.Add(later => later.KeepRemovedClosed());
+        ClusterFile? after = null;
+        foreach (Removal removal in Changes.OfType<Removal>().Where(one => one.HasPurged && _closed.Contains(one.Id)).ToArray())
         {
-            // D5: an entry of cluster.yaml has applied all along.
-            if (after.EntryFor(new Topic(entry.Name), out PolicySource source) is { } wider && (source != PolicySource.File || wider.Name == "*")
-                && string.Join(", ", DirectoryNames.Beyond(wider.Readers, entry.Readers)) is { Length: > 0 } others)
+            DirectoryTopic known = Before(removal.Id) as DirectoryTopic ?? DirectoryTopic.Closed(removal.Name);
+            if (!removal.StaysClosed && WhyExposed(known, after ??= Preview()) is { } why)
             {
-                return $"The messages of '{entry.Name}' would fall under the entry '{wider.Name}', which lets {others} read them.";
+                Put(removal with { StaysClosed = true });
+                Note($"{why} So nobody can publish there until `bft topic add` gives it an entry again.");
             }
         }
-
-        return null;
     }
 }
 

@@ -77,7 +77,7 @@ public sealed record DirectoryTopic(string Name, IReadOnlyList<string> Publisher
     /// <inheritdoc cref="TopicPolicy.RetainHistoryAge"/>
     public TimeSpan? RetainHistoryAge { get; init; }
 
-    /// <summary>D2: whether it only stands in for a record that does not count.</summary>
+    /// <summary>D2: whether it only stands in for a record that does not count, or for a removal.</summary>
     internal bool IsClosed { get; private init; }
 
     internal override EntryId Id => new(EntryKind.Topic, Name);
@@ -208,8 +208,12 @@ internal sealed record Removal(EntryKind Kind, string Name) : DirectoryEntry(Nam
     /// <summary>Whether the messages of a removed topic were purged with it.</summary>
     public bool HasPurged { get; init; }
 
+    /// <summary>D2: whether no wider entry takes the place of such a topic's, because that has other readers.</summary>
+    public bool StaysClosed { get; init; }
+
     internal override EntryId Id => new(Kind, Name);
 
     public override string Describe() =>
-        Kind == EntryKind.Order ? $"End the order of {Name}" : $"Remove the {Kind.ToString().ToLowerInvariant()} {Name}";
+        Kind == EntryKind.Order ? $"End the order of {Name}"
+        : $"Remove the {Kind.ToString().ToLowerInvariant()} {Name}{(StaysClosed ? ", and keep it closed" : "")}";
 }

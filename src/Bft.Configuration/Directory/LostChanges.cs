@@ -67,7 +67,7 @@ internal static class LostChanges
 
         return record.Entry switch
         {
-            Removal removal => now?.Find(removal.Kind, removal.Name) is not (null or Removal),
+            Removal removal => removal.StaysClosed || now?.Find(removal.Kind, removal.Name) is not (null or Removal),
             RetiredKey retired => now?.ClaimOf(retired.Key)?.Client is not null,
             TopicClosing or TopicPromise or Confirmation => false,
 

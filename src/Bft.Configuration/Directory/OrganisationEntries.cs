@@ -41,7 +41,7 @@ internal sealed class OrganisationEntries
             {
                 _keys[key] = new KeyClaim(entry.Name, entry as DirectoryClient).Beside(_keys.GetValueOrDefault(key));
             }
-            else if (entry is DirectoryTopic topic && topic.Name.EndsWith('*'))
+            else if (entry.Name.EndsWith('*') && AsTopic(entry) is { } topic)
             {
                 _prefixes[topic.Name[..^1]] = topic;
             }
@@ -100,11 +100,11 @@ internal sealed class OrganisationEntries
         _keys.Where(claim => claim.Value.Name is not null).Select(claim => (claim.Key, claim.Value.Name!))
             .Union(_otherNames.SelectMany(names => names.Select(name => (names.Key, name))));
 
-    /// <summary>Returns the entry with the topic's name, or else the one with its longest prefix.</summary>
+    /// <summary>Returns the entry with the topic's name, or else the one with its longest prefix. It may be a closed one.</summary>
     public DirectoryTopic? TopicFor(string topic)
     {
         // A topic whose own name ends in * must not be taken for a prefix.
-        if (!topic.EndsWith('*') && Find(EntryKind.Topic, topic) is DirectoryTopic exact)
+        if (!topic.EndsWith('*') && AsTopic(Find(EntryKind.Topic, topic)) is { } exact)
         {
             return exact;
         }
@@ -128,6 +128,17 @@ internal sealed class OrganisationEntries
         ?? Find(EntryKind.Topic, topic)
         ?? Enumerable.Range(0, topic.Length + 1).Select(cut => Find(EntryKind.Topic, topic[..^cut] + '*'))
             .FirstOrDefault(entry => entry is not null);
+
+    private static DirectoryTopic? AsTopic(DirectoryEntry? entry)
+    {
+#if PLANTED
+        if (Planted.Is("removed-topic-opens") && entry is Removal)
+        {
+            return null;
+        }
+#endif
+        return entry is Removal { StaysClosed: true } ? DirectoryTopic.Closed(entry.Name) : entry as DirectoryTopic;
+    }
 
     private IEnumerable<EntryId> Beyond(int max, Func<DirectoryEntry, bool> isCounted)
     {

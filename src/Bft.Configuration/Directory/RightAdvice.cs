@@ -67,7 +67,7 @@ internal static class RightAdvice
 
         // A new entry copies the wider one. Editing that one would grant the right in all its topics.
         string verb = source == PolicySource.Directory && entry?.Name == topic.Name ? "edit" : "add";
-        string closed = source == PolicySource.Closed ? "Its entry is closed, because its last change no longer counts. " : "";
+        string closed = source == PolicySource.Closed ? "Its entry is closed, because it was removed or its last change no longer counts. " : "";
         return $"{closed}An admin allows that with `bft topic {verb} {ShellWord.Of(topic.Name)} --add-{list} {ShellWord.Of(client.Name)}`.";
     }
 

@@ -132,6 +132,8 @@ public sealed class PurgeTests : DirectoryCluster
 
         Assert.Single((await ChangeAsync(edit => edit.RemoveTopic(Orders.Name))).Purged);
 
+        await Assert.ThrowsAsync<PublishRefusedException>(() => PublishAsync(Acme, Orders.Name, "next secret"));
+        await OpenAsync(Orders.Name);
         Assert.Empty(await ReadAsync(listed, Orders.Name));
     }
 

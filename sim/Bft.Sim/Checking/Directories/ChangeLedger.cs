@@ -17,6 +17,7 @@ internal sealed record SeenRecord(Slot Slot, PublicKey Signer, string Organisati
     public const int Consumers = 8;
     public const int Confirmation = 11;
     public const int Removed = 0x80;
+    public const int ClosedRemoval = 226;
 
     public PublicKey Key { get; init; }
 
@@ -26,6 +27,9 @@ internal sealed record SeenRecord(Slot Slot, PublicKey Signer, string Organisati
     public string[] Publishers { get; init; } = [];
 
     public string[] Readers { get; init; } = [];
+
+    /// <summary>Whether it removes a topic, and lets no wider entry apply.</summary>
+    public bool StaysClosed { get; init; }
 
     /// <summary>The whole record in hexadecimal, which sorts as its bytes do.</summary>
     public string Bytes { get; init; } = "";
@@ -99,6 +103,10 @@ internal sealed class ChangeLedger(RunFacts facts)
             else if (record.Kind == SeenRecord.Topic)
             {
                 record = record with { Publishers = ReadNames(ref reader), Readers = ReadNames(ref reader) };
+            }
+            else if (record.Kind == SeenRecord.ClosedRemoval)
+            {
+                record = record with { Kind = SeenRecord.Topic + SeenRecord.Removed, StaysClosed = true };
             }
             else if (record.Kind == SeenRecord.Consumers)
             {

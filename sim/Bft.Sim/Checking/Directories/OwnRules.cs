@@ -54,6 +54,7 @@ internal sealed class OwnRules
             _entries.AddRange(winners[SeenRecord.Closing]);
             closed.ExceptWith(winners[SeenRecord.Topic].Concat(winners[SeenRecord.Topic + SeenRecord.Removed]).Select(record => record.Name));
             closed.UnionWith(winners[SeenRecord.Topic].Skip(one.TopicsMax).Select(record => record.Name));
+            closed.UnionWith(winners[SeenRecord.Topic + SeenRecord.Removed].Where(record => record.StaysClosed).Select(record => record.Name));
             if (restores > 0 && !winners[SeenRecord.Confirmation].Any(record => record.Version >= (ulong)restores))
             {
                 _waiting.Add(one);
