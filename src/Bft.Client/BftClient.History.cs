@@ -81,6 +81,9 @@ public sealed partial class BftClient
     public async Task<Cursor> GetQuorumHeadAsync(Topic topic, CancellationToken cancellationToken = default) =>
         (await History.FindQuorumEndAsync(topic, cancellationToken).ConfigureAwait(false)).Positions;
 
+    internal Task CheckHistoryAsync(Cursor position, string cursorName, CancellationToken cancellationToken) =>
+        History.CheckAsync(position, cursorName, cancellationToken);
+
     internal Task<TopicEnd> FindEndAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken) =>
         History.FindEndAsync(topic, options, cancellationToken);
 

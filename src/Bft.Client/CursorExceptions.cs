@@ -11,39 +11,43 @@ namespace Bft.Client;
 public sealed class CursorGapException : SubscriptionException
 {
     internal CursorGapException(Topic topic, string? cursorName, SlotsSkipped gap)
-        : base(Describe(topic, cursorName, gap))
+        : base(cursorName is null
+            ? $"{CauseOf(topic, gap)}, so reading has stopped. Start after them, or skip every gap with --allow-gaps (AllowGaps in C#)."
+            : Describe(topic, gap, $"the cursor '{cursorName}'", ShellWord.Of(cursorName), "Cursors.AcceptGapsAsync"))
     {
         Topic = topic;
         CursorName = cursorName;
         Gap = gap;
     }
 
+    /// <summary>Stops a worker. Its kind is "group", or "consumer" for one without a group.</summary>
+    internal CursorGapException(Topic topic, string kind, string name, SlotsSkipped gap)
+        : base(Describe(
+            topic, gap, $"the {kind} '{name}'", $"{(kind == "group" ? "--group" : "--name")} {ShellWord.Of(name)}", "AcceptGapsAsync of the bus"))
+    {
+        Topic = topic;
+        CursorName = name;
+        Gap = gap;
+    }
+
     /// <summary>The topic.</summary>
     public Topic Topic { get; }
 
-    /// <summary>The cursor's name, or null if the position came from <see cref="SubscriptionOptions.StartAt"/>.</summary>
+    /// <summary>The name of the cursor, group or consumer, or null if the position came from <see cref="SubscriptionOptions.StartAt"/>.</summary>
     public string? CursorName { get; }
 
     /// <summary>The first gap that the reader has met. Other streams may have gaps too.</summary>
     public SlotsSkipped Gap { get; }
 
-    private static string Describe(Topic topic, string? cursorName, SlotsSkipped gap)
-    {
-        if (gap.IsWithheld)
-        {
-            return $"Topic '{topic}': batch {gap.First} of stream {gap.Stream} has dead letters of a topic that this identity may not "
-                + "read, so reading has stopped before them. Get that right, or pass over such letters for good with --allow-gaps "
-                + "(AllowGaps in C#).";
-        }
-
-        string loss = $"Topic '{topic}': {(gap.IsLost ? "a restore from backups has lost" : "retention has deleted")} "
+    private static string CauseOf(Topic topic, SlotsSkipped gap) => gap.IsWithheld
+        ? $"Topic '{topic}': batch {gap.First} of stream {gap.Stream} has dead letters whose jobs this identity may not read"
+        : $"Topic '{topic}': {(gap.IsLost ? "a restore from backups has lost" : "retention has deleted")} "
             + $"the unread batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream}";
-        return cursorName is null
-            ? $"{loss}, so reading has stopped. Start after them, or skip every gap with --allow-gaps (AllowGaps in C#)."
-            : $"{loss}, so the cursor '{cursorName}' has stopped. To go on without them, run "
-                + $"`bft cursors accept-gaps {ShellWord.Of(topic.Name)} {ShellWord.Of(cursorName)}` with this identity "
-                + "(Cursors.AcceptGapsAsync in C#). To skip every gap from now on, use --allow-gaps (AllowGaps).";
-    }
+
+    private static string Describe(Topic topic, SlotsSkipped gap, string reader, string arguments, string method) =>
+        $"{CauseOf(topic, gap)}, so {reader} has stopped. To go on without them, run "
+        + $"`bft cursors accept-gaps {ShellWord.Of(topic.Name)} {arguments}` with this identity ({method} in C#). "
+        + "To skip every gap from now on, use --allow-gaps (AllowGaps).";
 }
 
 /// <summary>A reader has passed batches that the witnesses lack, so it would miss the new ones that take their numbers.</summary>

@@ -88,8 +88,11 @@ public sealed class SavedCursors
     }
 
     /// <summary>Lets a cursor go on without the unread messages that retention or a restore has taken by now.</summary>
-    /// <remarks>The cursor does not move, so it misses nothing that is kept. A later gap stops it again.</remarks>
-    /// <returns>The unread batches that retention has deleted, and that were not accepted before.</returns>
+    /// <remarks>
+    /// It also accepts the dead letters that this client may not read. The cursor does not move, so it misses nothing that it
+    /// can get. A later gap stops it again.
+    /// </remarks>
+    /// <returns>The unread batches that are deleted or withheld, and that were not accepted before.</returns>
     /// <exception cref="ArgumentException">There is no such cursor.</exception>
     /// <exception cref="CursorInUseException">A subscription is using the cursor.</exception>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
@@ -115,9 +118,34 @@ public sealed class SavedCursors
             }
         }
 
+        if (LetterSources.AppliesTo(topic) && !store.IsOrdered)
+        {
+            foreach (SlotsSkipped gap in await _client.FindGapsAsync(store.Cursor, cancellationToken).ConfigureAwait(false))
+            {
+                if (gap.IsWithheld && store.AcceptedWithheldOf(gap.Stream) < gap.Floor)
+                {
+                    gaps.Add(gap);
+                    store.AcceptWithheld(gap.Stream, gap.Floor);
+                }
+            }
+        }
+
         store.AcceptRestores(_client.Cluster.Committee.Restores.Count);
         await Task.Run(store.SaveGaps, cancellationToken).ConfigureAwait(false);
         return gaps;
+    }
+
+    /// <summary>Checks that the witnesses still have the history which a cursor has read. Its lag means nothing otherwise.</summary>
+    /// <param name="position">What <see cref="Read"/> has returned.</param>
+    /// <param name="name">The cursor's name.</param>
+    /// <param name="cancellationToken">Ends the wait for the witnesses.</param>
+    /// <exception cref="CursorAheadException">They lack batches that the cursor has passed.</exception>
+    /// <exception cref="ForkException">They have another batch at its position.</exception>
+    public Task CheckAsync(Cursor position, string name, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(position);
+        bool isOrdered = _client.Cluster.OrderOf(position.Topic) is { } order && position.Positions.ContainsKey(new StreamId(order));
+        return isOrdered ? Task.CompletedTask : _client.CheckHistoryAsync(position, name, cancellationToken);
     }
 
     /// <summary>R12: what is gone when a cursor begins is no loss to it, unless it was told to begin right there.</summary>

@@ -62,6 +62,19 @@ public static class TopicFollower
         }
     }
 
+    /// <summary>Reads from a position to the topic's end. That finds the gaps which no listing shows: lost and withheld batches.</summary>
+    internal static async Task<List<SlotsSkipped>> FindGapsAsync(this BftClient client, Cursor from, CancellationToken cancellationToken)
+    {
+        List<SlotsSkipped> gaps = [];
+        SubscriptionOptions options = new() { StartAt = from, UntilEnd = true, ExpectsGaps = true };
+        await foreach (TopicEvent next in client.FollowAsync(from.Topic, options, cancellationToken).ConfigureAwait(false))
+        {
+            gaps.AddRange(next.Gaps);
+        }
+
+        return gaps;
+    }
+
     /// <summary>The streams in which the reader has not reached an end.</summary>
     private sealed class Backlog(Cursor start, Cursor end)
     {

@@ -11,6 +11,7 @@ namespace Bft.Messaging;
 /// </remarks>
 public sealed class MessageReader : IAsyncDisposable
 {
+    private readonly MessageBus _bus;
     private readonly MessageDecoder _decoder;
     private readonly DuplicateFilter? _duplicates;
     private readonly List<ReceivedMessage> _largeAndDone = []; // bound: the spool's messages
@@ -20,6 +21,7 @@ public sealed class MessageReader : IAsyncDisposable
     {
         string[] name = NameOf(options.CursorName ?? "", options.Subjects);
         string? FolderOf(string kind) => options.CursorName is null ? null : bus.FolderFor(kind, subscription.Topic, name);
+        _bus = bus;
         Subscription = subscription;
         _decoder = new MessageDecoder(bus, FolderOf("spool"));
         _duplicates = duplicateWindow == 0 ? null : new DuplicateFilter(bus, subscription.Topic, duplicateWindow, FolderOf("seen"));
@@ -64,6 +66,19 @@ public sealed class MessageReader : IAsyncDisposable
             await subscription.DisposeAsync().ConfigureAwait(false);
             throw;
         }
+    }
+
+    /// <summary>Reads the parts of a large message again, if it comes a second time and some are missing.</summary>
+    /// <remarks>
+    /// Call it before <see cref="TryDecode"/>. A cursor moves past the parts for which it had no room, so a reader with a higher
+    /// <see cref="BusOptions.SpoolBytesPerSenderMax"/> gets them only in this way. For any other delivery, it returns at once.
+    /// </remarks>
+    public Task FetchMissingPartsAsync(in Delivery delivery, CancellationToken cancellationToken = default)
+    {
+        // A first delivery starts no search, because a sender could otherwise have its stream read again for each message.
+        bool isIncomplete = delivery.IsRedelivery && !Envelope.TransferIn(delivery.Message).IsEmpty
+            && _decoder.Decode(delivery, out _) is { Error.Kind: MessageErrorKind.IncompleteParts };
+        return isIncomplete ? FetchPartsAsync(delivery.MessagePosition, cancellationToken) : Task.CompletedTask;
     }
 
     /// <summary>Takes the next delivery. Returns false for a duplicate, and for a part of a large message.</summary>
@@ -159,6 +174,15 @@ public sealed class MessageReader : IAsyncDisposable
 
     private static string[] NameOf(string cursor, IReadOnlyList<string>? subjects) =>
         [cursor, .. subjects is null ? [] : new SubjectFilter(subjects).SortedPatterns];
+
+    private async Task FetchPartsAsync(MessagePosition manifest, CancellationToken cancellationToken)
+    {
+        TopicStreams streams = new(_bus.Client, Subscription.Topic);
+        await streams.RefreshAsync(cancellationToken).ConfigureAwait(false);
+        using SemaphoreSlim permit = new(1);
+        await LargeJobs.CollectAsync(_bus, new MessageFetcher(streams), _decoder, manifest, permit, (_, _) => Task.CompletedTask, cancellationToken)
+            .ConfigureAwait(false);
+    }
 
     private void OnPurged(TopicPurged purge)
     {

@@ -39,16 +39,68 @@ public static class ProgressExtensions
         ArgumentNullException.ThrowIfNull(bus);
         ArgumentException.ThrowIfNullOrEmpty(name);
         await bus.Client.LearnOwnNameAsync(cancellationToken).ConfigureAwait(false);
-        (Topic jobs, GroupLog log) = (new Topic(topic), new GroupLog());
-        foreach ((int number, byte[] record) in ProgressFile.Read(bus.FolderFor("consumers", jobs, name), jobs).Index())
+        Topic jobs = new(topic);
+        GroupLog log = ProgressFile.LogOf(ProgressFile.Read(bus.FolderFor("consumers", jobs, name), jobs), jobs);
+        return await LagAsync(bus, jobs, group: null, log, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Lets a group or a consumer go on without the open jobs that are gone by now. A later gap stops it again.</summary>
+    /// <remarks>That includes the dead letters which it takes as jobs, and which this client may not read.</remarks>
+    /// <param name="bus">The bus.</param>
+    /// <param name="topic">The topic of the jobs.</param>
+    /// <param name="consumer">Its <see cref="ConsumeOptions.Group"/>, or else its <see cref="ConsumeOptions.Name"/>, says who goes on.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>The batches with those jobs, or null if no such group or consumer has worked on the topic.</returns>
+    /// <exception cref="PolicyException">This client may not publish to the group's topic.</exception>
+    /// <exception cref="CursorInUseException">The consumer has no group, and is running.</exception>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
+    public static async Task<IReadOnlyList<SlotsSkipped>?> AcceptGapsAsync(
+        this MessageBus bus, string topic, ConsumeOptions consumer, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(bus);
+        ArgumentNullException.ThrowIfNull(consumer);
+        Topic jobs = new(topic);
+        if (consumer.Group is not null)
         {
-            if (log.OnMessage(new GroupMessage(default, (ulong)number, GroupTopic.SubjectOf(jobs), record, record.Length)).IsMalformed)
-            {
-                throw new MessagingStateException("The consumer's saved progress cannot be read. A newer version may have written it.");
-            }
+            GroupHistory history = await GroupHistory.ReadAsync(bus, consumer.Group, cancellationToken).ConfigureAwait(false);
+            history.ThrowIfLost(jobs);
+            return await AcceptAsync(history.Log, history.Group, changes =>
+                history.WriteChangesAsync(new Dictionary<Topic, ProgressChanges> { [jobs] = changes }, cancellationToken)).ConfigureAwait(false);
         }
 
-        return await LagAsync(bus, jobs, group: null, log, cancellationToken).ConfigureAwait(false);
+        await bus.Client.LearnOwnNameAsync(cancellationToken).ConfigureAwait(false);
+        string folder = bus.FolderFor("consumers", jobs, consumer.Name);
+        if (!Directory.Exists(folder))
+        {
+            return null;
+        }
+
+        ProgressFile file = new(folder, consumer.Name, jobs);
+        await using (file.ConfigureAwait(false))
+        {
+            GroupLog log = ProgressFile.LogOf(ProgressFile.Read(folder, jobs), jobs);
+            return await AcceptAsync(log, group: null, _ => Task.Run(() => file.Replace(log), cancellationToken)).ConfigureAwait(false);
+        }
+
+        async Task<IReadOnlyList<SlotsSkipped>?> AcceptAsync(GroupLog log, string? group, Func<ProgressChanges, Task> save)
+        {
+            if (!log.Knows(GroupTopic.SubjectOf(jobs)))
+            {
+                return null;
+            }
+
+            await Version1Migration.RunAsync(bus.Client, jobs, log, cancellationToken).ConfigureAwait(false);
+            TopicProgress progress = log.ProgressOf(GroupTopic.SubjectOf(jobs));
+            ProgressChanges changes = new(progress);
+            List<SlotsSkipped> gaps =
+                await new JobGaps(bus.Client, jobs, group).AcceptAsync(progress, changes, cancellationToken).ConfigureAwait(false);
+            if (changes.HasNews)
+            {
+                await save(changes).ConfigureAwait(false);
+            }
+
+            return gaps;
+        }
     }
 
     /// <summary>Returns those of some topics that a group has worked on. A name that is no group's gives none.</summary>

@@ -96,7 +96,7 @@ public sealed class DeadLetterAdminTests : GroupTest
     {
         await PublishAsync("brief", "lost");
         await StoredEverywhereAsync("brief", 1);
-        await WorkAsync("brief", 1, job => job.TermAsync("no"), Mill with { AllowRetentionLoss = true });
+        await WorkAsync("brief", 1, job => job.TermAsync("no"), Mill with { AllowGaps = true });
         string id = (await LettersAsync(1))[0].Id;
         await PublishAsync("brief", "newer", "newest");
 

@@ -58,6 +58,66 @@ public sealed class GapTests : ClusterTest
         Assert.Single(await ReadAsync(Ledger));
     }
 
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task R12_a_gap_stops_a_consumer_until_it_is_accepted_but_what_was_gone_before_it_began_does_not()
+    {
+        await PublishAsync(Alice, "gone before", "first");
+        Assert.Equal("first", await WorkAsync(new()));
+        await PublishAsync(Alice, "deleted", "kept");
+
+        CursorGapException stopped = await Assert.ThrowsAsync<CursorGapException>(() => WorkAsync(new()));
+        await Assert.ThrowsAsync<CursorGapException>(() => WorkAsync(new()));
+        Assert.Contains("`bft cursors accept-gaps cut --name consume`", stopped.Message, StringComparison.Ordinal);
+        Assert.Null(await Bob.AcceptGapsAsync(Cut.Name, new() { Name = "mistyped" }, Limit));
+        Assert.Equal([stopped.Gap], await Bob.AcceptGapsAsync(Cut.Name, new(), Limit));
+        Assert.Equal("kept", await WorkAsync(new()));
+
+        await PublishAsync(Alice, "deleted too", "newest");
+        await Assert.ThrowsAsync<CursorGapException>(() => WorkAsync(new()));
+        Assert.Equal("newest", await WorkAsync(new() { AllowGaps = true }));
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task R12_a_consumer_that_began_before_the_first_job_stops_at_a_gap()
+    {
+        await using (Consumer idle = await Bob.OpenConsumerAsync(Cut.Name))
+        {
+            while (await Bob.GetConsumerLagAsync(Cut.Name, "consume", Limit) is null)
+            {
+                await Task.Delay(20, Limit);
+            }
+        }
+
+        await PublishAsync(Alice, "deleted", "kept");
+
+        await Assert.ThrowsAsync<CursorGapException>(() => WorkAsync(new()));
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task R12_a_job_that_is_deleted_while_it_waits_in_a_running_consumer_stops_it()
+    {
+        await using Consumer consumer = await Bob.OpenConsumerAsync(Cut.Name);
+        await Alice.PublishAsync(Cut.Name, Text("later"), new() { DeliverAfter = TimeSpan.FromSeconds(15) }, Limit);
+        _batches++;
+        await PublishAsync(Alice, "now");
+
+        await Assert.ThrowsAsync<CursorGapException>(async () =>
+        {
+            await (await consumer.FetchAsync(1, Limit))[0].AckAsync(Limit);
+            await consumer.FetchAsync(1, Limit);
+        });
+    }
+
+    private async Task<string?> WorkAsync(ConsumeOptions options)
+    {
+        string? text = null;
+        await Bob.ConsumeAsync(Cut.Name, (job, _) => Task.FromResult(text = job.GetText()), options with { StopAfter = 1 }, Limit);
+        return text;
+    }
+
     /// <summary>Returns when every witness has deleted all but one batch of the topic.</summary>
     private async Task PublishAsync(MessageBus bus, params string[] texts)
     {

@@ -12,7 +12,7 @@ public sealed class GroupAdminTests : GroupTest
     {
         await PublishAsync("brief", "failed");
         await StoredEverywhereAsync("brief", 1);
-        await WorkAsync("brief", 1, job => job.NakAsync(TimeSpan.FromHours(1)), Mill with { AllowRetentionLoss = true });
+        await WorkAsync("brief", 1, job => job.NakAsync(TimeSpan.FromHours(1)), Mill with { AllowGaps = true });
         await StatusAsync(status => status.Delayed == 1, topic: "brief");
 
         await PublishAsync("brief", "fresh");

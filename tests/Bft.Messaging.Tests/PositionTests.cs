@@ -42,6 +42,27 @@ public sealed class PositionTests : ClusterTest
         Assert.Equal(0, reports.Reader.Count);
     }
 
+    [Fact]
+    public async Task R1_checking_a_position_finds_another_history_at_the_end_before_it_and_beyond_it()
+    {
+        MessageBus alice = Cluster.CreateBus("alice");
+        await alice.PublishAsync("news", Text("first"), null, Limit);
+        Cursor position = await alice.Client.GetHeadAsync(new Topic("news"), Limit);
+        (StreamId stream, CursorPosition end) = position.Positions.Single();
+        Cursor other = position.Copy();
+        other.Set(stream, end with { Last = Crypto.Sha256.Hash("other"u8) });
+
+        for (int later = 0; later < 3; later++)
+        {
+            await alice.Client.Cursors.CheckAsync(position, "ledger", Limit);
+            await Assert.ThrowsAsync<ForkException>(() => alice.Client.Cursors.CheckAsync(other, "ledger", Limit));
+            await alice.PublishAsync("news", Text("later"), null, Limit);
+        }
+
+        other.Set(stream, end with { Next = new Sequence(9) });
+        await Assert.ThrowsAsync<CursorAheadException>(() => alice.Client.Cursors.CheckAsync(other, "ledger", Limit));
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -135,7 +135,7 @@ public sealed class QueueProgressTests : ClusterTest
     {
         ConcurrentQueue<BusNotice> notices = [];
         MessageBus bus = Cluster.CreateBus("alice", new() { OnNotice = notices.Enqueue });
-        await using Consumer consumer = await bus.OpenConsumerAsync("short", Workers with { AllowRetentionLoss = true });
+        await using Consumer consumer = await bus.OpenConsumerAsync("short", Workers with { AllowGaps = true });
         Task<IReadOnlyList<Job>> next = consumer.FetchAsync(1, Limit);
         await using Publisher publisher = await bus.Client.OpenPublisherAsync("short");
         await publisher.PublishAsync(new Envelope { Due = DateTimeOffset.UtcNow.AddSeconds(12) }.Wrap(Text("deleted")), Limit);

@@ -112,6 +112,24 @@ public sealed class StatefulReadingTests : ClusterTest
         Assert.Equal([MessageErrorKind.IncompleteParts, MessageErrorKind.IncompleteParts, null], read.Select(message => message.Error?.Kind));
     }
 
+    [Fact]
+    public async Task A_cursor_with_a_larger_spool_gets_the_message_whose_parts_it_had_no_room_for()
+    {
+        byte[] content = RandomNumberGenerator.GetBytes(3 << 20);
+        await Cluster.CreateBus("alice").PublishLargeAsync("docs", new MemoryStream(content));
+        BftClient bob = Cluster.Connect("bob");
+        ReadOptions saved = new() { CursorName = "c" };
+        await using MessageBus small = bob.CreateBus(new BusOptions { SpoolBytesPerSenderMax = 2 << 20 });
+        await using MessageBus large = bob.CreateBus();
+
+        ReceivedMessage stopped = await small.ReadAsync("docs", saved).FirstAsync(Limit);
+        await using IAsyncEnumerator<ReceivedMessage> again = large.ReadAsync("docs", saved).GetAsyncEnumerator(Limit);
+
+        Assert.Contains($"--spool-bytes {content.Length}", stopped.Error!.Description, StringComparison.Ordinal);
+        Assert.True(await again.MoveNextAsync());
+        Assert.Equal(SHA256.HashData(content), await HashAsync(again.Current));
+    }
+
     private static async Task<byte[]> HashAsync(ReceivedMessage message)
     {
         await using Stream content = message.OpenRead();

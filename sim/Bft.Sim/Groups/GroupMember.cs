@@ -22,7 +22,12 @@ internal sealed class GroupMember
         (_run, _stream, Life) = (run, stream, new ProcessLife(topic, run.NowMs) { HasTypo = run.NowMs < run.Plan.TypoUntilMs });
         ulong number = (ulong)run.Random.NextInt64(1, long.MaxValue);
         Life.Runs.Add(number);
-        QueueSettings settings = run.Plan.Settings with { SenderOf = topic.SenderOf, Subjects = DrawSubjects() };
+        QueueSettings settings = run.Plan.Settings with
+        {
+            SenderOf = topic.SenderOf,
+            Subjects = DrawSubjects(),
+            AllowsGaps = run.Operator.AllowsGaps,
+        };
         _member = new QueueMember(number, topic.Subject, settings, run.Plan.IsGroup);
         if (run.Plan.NamesSubjects)
         {
@@ -94,6 +99,11 @@ internal sealed class GroupMember
             _run.Checkers.OnLostProgress(Life);
             _run.Operator.OnLostProgress(Life.Topic);
             End(isClean: false);
+        }
+        else if (_member.Intake.Gap is not null)
+        {
+            End(isClean: true);
+            _run.Operator.OnGap();
         }
         else if (_member.Intake.Subjects.AreRefused || (Life.HasTypo && _run.NowMs >= _run.Plan.TypoUntilMs))
         {

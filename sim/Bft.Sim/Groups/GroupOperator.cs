@@ -9,6 +9,9 @@ internal sealed class GroupOperator(GroupRun run)
     private readonly List<JobTopic> _lost = [];
     private RecordStream? _stream;
 
+    /// <summary>R12: whether the members that start now may pass deleted jobs.</summary>
+    public bool AllowsGaps { get => field || !run.Plan.StopsAtGaps; private set; }
+
     private RecordStream Stream => _stream ??= run.NewRecordStream();
 
     public bool WritesTo(RecordStream stream) => stream == _stream;
@@ -16,6 +19,8 @@ internal sealed class GroupOperator(GroupRun run)
     public void OnDeadLetter(JobTopic topic, GroupJob job) => _deadLetters.Enqueue((topic, job));
 
     public void OnLostProgress(JobTopic topic) => _lost.Add(topic);
+
+    public void OnGap() => AllowsGaps = true;
 
     public void Step()
     {

@@ -41,6 +41,7 @@ internal sealed record GroupPlan
         };
         Settings = HasSmallBounds ? settings with { OpenMax = random.Next(2, 30), DelayedMax = random.Next(1, 10) } : settings;
         HasHostileSender = HasSmallBounds && OneIn(2);
+        StopsAtGaps = filters.Next(3) == 0;
 
         bool OneIn(int runs) => random.Next(runs) == 0;
     }
@@ -79,6 +80,9 @@ internal sealed record GroupPlan
 
     /// <summary>Whether retention deletes jobs, finished or not.</summary>
     public bool DeletesJobs { get; }
+
+    /// <summary>Whether the members allow no gaps until one of them has stopped at a gap.</summary>
+    public bool StopsAtGaps { get; }
 
     public bool HasResets { get; }
 

@@ -47,12 +47,15 @@ internal sealed class Connection : IAsyncDisposable
 
     private CancellationToken Interrupted { get; init; }
 
+    private long? SpoolBytes { get; init; }
+
     public EvidenceFolder Evidence { get; }
 
     public static Connection Open(
         Session session, TimeSpan? connectTimeout = null, bool exportsTelemetry = true, bool reloads = true,
         bool prefersAdmin = false, bool watchesKey = false)
     {
+        long? spoolBytes = Messaging.LargeOutput.SpoolBytesOf(session);
         ClusterFolder folder = ClusterFolder.Of(session);
         ClusterFile cluster = folder.Load();
         string identity = prefersAdmin ? folder.AdminIdentity(session, cluster) : folder.Identity(session);
@@ -74,6 +77,7 @@ internal sealed class Connection : IAsyncDisposable
         {
             Interrupted = session.Interrupted,
             KeyWatch = keyWatch,
+            SpoolBytes = spoolBytes,
             Telemetry = exportsTelemetry ? StartTelemetry(session) : null,
         };
 
@@ -107,7 +111,8 @@ internal sealed class Connection : IAsyncDisposable
     public MessageBus CreateBus(PublisherOptions? publishing = null)
     {
         BusNoticeLimiter notices = _notices ??= new BusNoticeLimiter(notice => Session.Warn(notice.Description));
-        return Client.CreateBus(new BusOptions { Publishing = publishing ?? PublisherOptions.Default, OnNotice = OnNotice });
+        BusOptions options = new() { Publishing = publishing ?? PublisherOptions.Default, OnNotice = OnNotice };
+        return Client.CreateBus(options with { SpoolBytesPerSenderMax = SpoolBytes ?? options.SpoolBytesPerSenderMax });
 
         void OnNotice(BusNotice notice)
         {

@@ -75,9 +75,10 @@ internal static class ConsumeCommand
         Description = "The topic for jobs that keep failing. Default: dead/ followed by the group or the name.",
     };
 
-    private static readonly Option<bool> AllowRetentionLoss = new("--allow-retention-loss")
+    private static readonly Option<bool> AllowGaps = new("--allow-gaps")
     {
-        Description = "Let the group work on a topic whose retention can delete jobs that still wait.",
+        Description = "Go on with a warning when retention or a restore has taken waiting jobs. Without it, the worker stops with "
+            + "exit code 10, and a group does not start on a topic whose retention ignores it.",
     };
 
     public static Command Create() => new Subcommand(
@@ -87,7 +88,7 @@ internal static class ConsumeCommand
         [
             Topic, Options.Cluster, Options.Identity, Exec, Group, Name, Concurrency, MaxDeliver, AckWait, Drain, RetryDelay,
             RetryBackoff, RetryDelayMax, MaxAckPending, DeadLetters, SubscribeOptions.Subject, SubscribeOptions.Dedupe,
-            AllowRetentionLoss, MessageLoop.Count, SubscribeOptions.Raw, ConsumeRun.TimeoutOption, .. HostOptions.OfClient,
+            AllowGaps, MessageLoop.Count, SubscribeOptions.Raw, LargeOutput.SpoolBytes, ConsumeRun.TimeoutOption, .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:
@@ -121,7 +122,7 @@ internal static class ConsumeCommand
             MaxAckPending = session.Get(MaxAckPending) ?? defaults.MaxAckPending,
             Subjects = SubscribeOptions.SubjectsOf(session),
             DuplicateWindow = session.Get(SubscribeOptions.Dedupe) ?? 0,
-            AllowRetentionLoss = session.Get(AllowRetentionLoss),
+            AllowGaps = session.Get(AllowGaps),
         };
 
         // Setting the delay makes it fixed, so the default is left unset, unless the limit is below it.

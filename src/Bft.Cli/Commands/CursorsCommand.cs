@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
+using Bft.Cli.Messaging;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
 using Bft.Client;
@@ -13,6 +14,8 @@ internal static class CursorsCommand
 {
     private static readonly Argument<string> TopicName = new("TOPIC") { Description = "The cursor's topic." };
     private static readonly Argument<string> Name = new("NAME") { Description = "The cursor's name, as given to `bft subscribe --cursor`." };
+
+    private static readonly Argument<string?> OptionalName = new("NAME") { Description = Name.Description, Arity = ArgumentArity.ZeroOrOne };
 
     public static Option<string[]> Subject { get; } = new("--subject", "-s")
     {
@@ -32,9 +35,9 @@ internal static class CursorsCommand
             {
                 Takes = [TopicName, Name, Subject, StartOptions.Ordered, .. StartOptions.All, .. Client],
             },
-            new Subcommand("accept-gaps", "Let a cursor go on without the unread messages that are gone by now.", AcceptGapsAsync)
+            new Subcommand("accept-gaps", "Let a cursor, a group or a consumer go on without the messages that are gone by now.", AcceptGapsAsync)
             {
-                Takes = [TopicName, Name, Subject, .. Client],
+                Takes = [TopicName, OptionalName, Subject, LagCommand.Group, LagCommand.Name, .. Client],
             },
             new Subcommand("remove", "Remove a cursor. The topic's messages stay.", DeleteAsync)
             {
@@ -48,6 +51,7 @@ internal static class CursorsCommand
               bft cursors reset orders ledger --since 1h
               bft cursors reset orders ledger --from latest
               bft cursors accept-gaps orders ledger
+              bft cursors accept-gaps jobs --group mill
               bft cursors remove orders ledger
 
             Cursors are files on this machine, next to the identity's key or in --data. A cursor that a subscriber is using
@@ -113,23 +117,56 @@ internal static class CursorsCommand
 
     private static async Task AcceptGapsAsync(Session session)
     {
+        string?[] readers = [session.Get(OptionalName), session.Get(LagCommand.Group), session.Get(LagCommand.Name)];
+        CommandException.ThrowIf(readers.OfType<string>().ToArray() is not [{ Length: > 0 }], "give one of a cursor's name, --group and --name.");
         await using Connection connection = Open(session);
         Topic topic = connection.TopicToRead(session.Get(TopicName));
-        string name = session.Get(Name);
+        if (session.Get(OptionalName) is not { } name)
+        {
+            await AcceptWorkerGapsAsync(session, connection, topic);
+            return;
+        }
+
         IReadOnlyList<string>? subjects = SubjectsOf(session, connection, topic, name);
         if (connection.Client.Cursors.Read(topic, name, subjects) is null)
         {
             throw Missing(topic, name);
         }
 
-        IReadOnlyList<SlotsSkipped> gaps = await connection.Client.Cursors.AcceptGapsAsync(topic, name, subjects, session.Interrupted);
-        session.Say($"✓ The cursor '{name}' of topic '{topic}' can go on without what is gone by now.");
+        SayAccepted(session, topic, $"cursor '{name}'", await connection.Client.Cursors.AcceptGapsAsync(topic, name, subjects, session.Interrupted));
+        WriteJson(session, "gapsAccepted", new SavedCursor(topic, name, subjects, DateTimeOffset.UtcNow));
+    }
+
+    private static async Task AcceptWorkerGapsAsync(Session session, Connection connection, Topic topic)
+    {
+        ConsumeOptions worker = session.Get(LagCommand.Group) is { } group
+            ? new() { Group = connection.Group(group) }
+            : new() { Name = session.Get(LagCommand.Name)! };
+        string kind = worker.Group is null ? "consumer" : "group";
+        string name = worker.Group ?? worker.Name;
+        await using MessageBus bus = connection.CreateBus();
+        IReadOnlyList<SlotsSkipped> gaps = await BusConnection.CallAsync(
+            session, connection, timeout: null, stop => bus.AcceptGapsAsync(topic.Name, worker, stop),
+            "the witnesses did not answer", "The gaps may have been accepted.")
+            ?? throw new CommandException(ExitCode.Usage, $"no {kind} '{name}' has worked on topic '{topic}'.");
+        SayAccepted(session, topic, $"{kind} '{name}'", gaps);
+        session.Event("gapsAccepted", fields =>
+        {
+            fields.WriteString("topic", topic.Name);
+            fields.WriteString(kind, name);
+        });
+    }
+
+    private static void SayAccepted(Session session, Topic topic, string reader, IReadOnlyList<SlotsSkipped> gaps)
+    {
+        session.Say($"✓ The {reader} of topic '{topic}' can go on without what is gone by now.");
         foreach (SlotsSkipped gap in gaps)
         {
-            session.Say($"  Retention has deleted the unread batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream}.");
+            string cause = gap.IsWithheld ? "This identity may not read the dead letters in"
+                : gap.IsLost ? "A restore has lost"
+                : "Retention has deleted";
+            session.Say($"  {cause} the unread batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream}.");
         }
-
-        WriteJson(session, "gapsAccepted", new SavedCursor(topic, name, subjects, DateTimeOffset.UtcNow));
     }
 
     private static async Task DeleteAsync(Session session)

@@ -77,7 +77,7 @@ internal static class DeadCommand
 
         if (list.HasWithheld)
         {
-            Session.Warn("Some dead letters are left out, because this identity may not read the topics of their jobs.");
+            Session.Warn("Some dead letters are left out, because this identity may not read their jobs, or those are purged.");
         }
 
         if (!list.IsComplete)
@@ -115,7 +115,7 @@ internal static class DeadCommand
             Session.Warn($"Not retried: {string.Join(", ", same.Take(8).Select(letter => letter.Id))}{more}. {same.Key}");
         }
 
-        ThrowIfWithheld(result);
+        ThrowIfAnyStay(result);
         CommandException.ThrowIfAny(result.Refused.Count > 0 ? $"{Counted.DeadLetters(result.Refused.Count)} could not be retried." : null, ExitCode.Invalid);
     }
 
@@ -126,14 +126,18 @@ internal static class DeadCommand
             ? group.Admin.DropAllDeadLettersAsync(session.Get(Topic), stop)
             : group.Admin.DropDeadLettersAsync(ids, stop));
         Report(session, group.Admin.Group, "dropped", result);
-        ThrowIfWithheld(result);
+        ThrowIfAnyStay(result);
     }
 
-    private static void ThrowIfWithheld(DeadLetterResult result) => CommandException.ThrowIfAny(
-        result.HasWithheld
-            ? "some dead letters stay, because this identity may not read the topics of their jobs. Use another identity, or --topic."
-            : null,
-        ExitCode.Invalid);
+    private static void ThrowIfAnyStay(DeadLetterResult result)
+    {
+        CommandException.ThrowIf(result.HasMore, "there are more dead letters than one command handles. Run it again.", ExitCode.Invalid);
+        CommandException.ThrowIf(
+            result.HasWithheld,
+            "some dead letters stay, because this identity may not read their jobs. Use --topic or another identity, which for a "
+            + "purged job is that of its worker. `bft topic purge` of the letters' topic deletes those that nobody can read.",
+            ExitCode.Invalid);
+    }
 
     /// <summary>Returns null for --all.</summary>
     private static string[]? IdsOf(Session session)
@@ -157,11 +161,6 @@ internal static class DeadCommand
         else if (result.Refused.Count == 0 && !result.HasWithheld)
         {
             session.Say($"The group '{group}' has no such dead letters.");
-        }
-
-        if (result.HasMore)
-        {
-            Session.Warn("There are more dead letters than one command handles. Run it again.");
         }
     }
 }

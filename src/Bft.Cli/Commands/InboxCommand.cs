@@ -21,7 +21,7 @@ internal static class InboxCommand
         [
             Options.Cluster, Options.Identity, MessageLoop.Count, SubscribeOptions.UntilEnd, SubscribeOptions.Subject,
             SubscribeOptions.Dedupe, SubscribeOptions.Raw, SubscribeOptions.AllowGaps, DiscardUndecryptable, MessageLoop.Timeout,
-            .. HostOptions.OfClient,
+            LargeOutput.SpoolBytes, .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:

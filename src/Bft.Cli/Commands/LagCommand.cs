@@ -22,9 +22,9 @@ internal static class LagCommand
         Description = "A cursor of this identity. Default: all its cursors for the topic.",
     };
 
-    private static readonly Option<string?> Group = new("--group", "-g") { HelpName = "NAME", Description = "A consumer group of `bft consume`." };
+    public static Option<string?> Group { get; } = new("--group", "-g") { HelpName = "NAME", Description = "A consumer group of `bft consume`." };
 
-    private static readonly Option<string?> Name = new("--name")
+    public static Option<string?> Name { get; } = new("--name")
     {
         HelpName = "NAME",
         Description = "A consumer without a group, as named in `bft consume`. There the default name is consume.",
@@ -46,7 +46,8 @@ internal static class LagCommand
 
             The reader may be running. The numbers and ages of unread messages are the witnesses' claims, merged from at
             least n - f answers. For a cursor with subjects, they include the messages of other subjects. Without any cursor,
-            the command lists the topic's streams as a new reader would find them.
+            the command lists the topic's streams as a new reader would find them. It fails, as the reader would, if the witnesses
+            lack a batch that the cursor has passed, or have another one in its place.
 
             For a consumer or a group, the command counts the open jobs. `bft group show` says more about a group.
             """,
@@ -96,7 +97,16 @@ internal static class LagCommand
         foreach ((string name, IReadOnlyList<string>? subjects) in cursors)
         {
             Cursor position = client.Cursors.Read(topic, name, subjects) ?? throw CursorsCommand.Missing(topic, name);
-            Show(session, connection, topic, ("cursor", name), await client.GetStreamsAsync(topic, position, session.Interrupted));
+            IReadOnlyList<StreamInfo> unread = await client.GetStreamsAsync(topic, position, session.Interrupted);
+            await BusConnection.CallAsync(
+                session, connection, session.Get(Connection.AnswerTime), CheckAsync, "the cursor could not be checked", "The lag is unknown.");
+            Show(session, connection, topic, ("cursor", name), unread);
+
+            async Task<bool> CheckAsync(CancellationToken stop)
+            {
+                await client.Cursors.CheckAsync(position, name, stop);
+                return true;
+            }
         }
 
         if (cursors.Length == 0)

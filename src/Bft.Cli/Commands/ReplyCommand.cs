@@ -36,7 +36,7 @@ internal static class ReplyCommand
         Takes =
         [
             Exec, Options.Cluster, Options.Identity, Topic, SubscribeOptions.Subject, ExecTimeout, MessageLoop.Count,
-            MessageLoop.Timeout, .. HostOptions.OfClient,
+            MessageLoop.Timeout, LargeOutput.SpoolBytes, .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:

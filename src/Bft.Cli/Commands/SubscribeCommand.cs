@@ -21,7 +21,8 @@ internal static class SubscribeCommand
             SubscribeOptions.Topic, Options.Cluster, Options.Identity, StartOptions.Ordered, .. StartOptions.All,
             SubscribeOptions.UntilEnd, SubscribeOptions.Cursor, MessageLoop.Count, SubscribeOptions.Subject, SubscribeOptions.Raw,
             SubscribeOptions.Output, MessageLoop.Timeout, SubscribeOptions.Dedupe, SubscribeOptions.LastPerKey,
-            SubscribeOptions.Receipt, SubscribeOptions.RevealNeighbours, SubscribeOptions.AllowGaps, .. HostOptions.OfClient,
+            SubscribeOptions.Receipt, SubscribeOptions.RevealNeighbours, SubscribeOptions.AllowGaps, LargeOutput.SpoolBytes,
+            .. HostOptions.OfClient,
         ],
         Examples = """
             Examples:

@@ -1,7 +1,9 @@
 using System.Buffers.Text;
+using System.CommandLine;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
+using Bft.Configuration;
 using Bft.Messaging;
 
 namespace Bft.Cli.Messaging;
@@ -11,6 +13,17 @@ internal static class LargeOutput
 {
     /// <summary>A multiple of three, so that only the last piece has padding.</summary>
     private const int PieceBytes = 3 << 18;
+
+    public static Option<string?> SpoolBytes { get; } = new("--spool-bytes")
+    {
+        HelpName = "SIZE",
+        Description = "Give each sender this much disk for the parts of its large messages. Default: 4GiB.",
+    };
+
+    /// <exception cref="CommandException">The option is no size.</exception>
+    public static long? SpoolBytesOf(Session session) => !session.Has(SpoolBytes) ? null
+        : Quantity.Bytes(session.Get(SpoolBytes)!) is > 0 and long bytes ? bytes
+        : throw new CommandException(ExitCode.Usage, $"--spool-bytes needs a size above 0. {Quantity.SizeAdvice}");
 
     /// <exception cref="CommandException">The output cannot take the content in this format.</exception>
     public static void RequireRoom(IRecordOutput output, MessageFormat format, ReceivedMessage message) => CommandException.ThrowIf(
@@ -27,7 +40,7 @@ internal static class LargeOutput
             throw new CommandException(
                 ExitCode.Invalid,
                 $"the next message, from {MessagePrinter.SenderOf(message)}, stays unread. {error.Description} "
-                + "To go on without it, pass --allow-gaps.");
+                + "A cursor's next run asks the witnesses for the missing parts. To go on without the message, pass --allow-gaps.");
         }
     }
 

@@ -41,6 +41,7 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
             while (await FlushingAsync(deliveries.MoveNextAsync(), reading))
             {
                 Delivery delivery = deliveries.Current;
+                await reader.FetchMissingPartsAsync(delivery, patience.Token);
                 if (reader.TryDecode(delivery, out ReceivedMessage? decoded))
                 {
                     if (decoded is { Error: not null } && (session.Has(SubscribeOptions.Cursor) || session.Get(SubscribeOptions.Raw)))

@@ -185,7 +185,7 @@ internal sealed class Queues(Hub hub)
                     MaxAckPending = JobsMax,
                     IsolateSuspects = false,
                     DuplicateWindow = DuplicateWindow,
-                    AllowRetentionLoss = hub.Options.AllowsRetentionLoss,
+                    AllowGaps = hub.Options.AllowsRetentionLoss,
                 };
                 ConsumeOptions options = usual with { AckWait = ackWait ?? usual.AckWait, MaxDeliver = maxDeliver ?? usual.MaxDeliver };
                 member = _members[(topic, group)] = new Member(topic, options, OpenAsync(topic, options, MakeRoom((topic, group))));

@@ -162,7 +162,8 @@ public sealed partial class GroupAdmin
     }
 
     private bool MayLack(DeadLetterIndex index, string? topic) =>
-        index.HasWithheld && (topic is null || Topic.WhyIllegal(topic) is not null || !Client.Cluster.MayRead(new Topic(topic), Client.Identity));
+        index.HasWithheld && (topic is null || Topic.WhyIllegal(topic) is not null
+            || !Client.Cluster.MayRead(new Topic(topic), Client.Identity) || Client.LastPurgeOf(new Topic(topic)) is not null);
 
     private async Task<(GroupHistory, DeadLetterIndex)> ReadLettersAsync(CancellationToken cancellationToken)
     {

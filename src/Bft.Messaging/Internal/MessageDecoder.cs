@@ -44,7 +44,7 @@ internal sealed class MessageDecoder(MessageBus bus, string? folder) : IDisposab
 
         Manifest? manifest = error is null ? Manifest.TryParse(content.Payload.ToArray()) : null;
         large = SpoolFor(delivery).Complete(delivery.Publisher, transfer, manifest, out bool isWhole);
-        return new ReceivedMessage(bus, delivery, envelope, content with { Payload = default }, error ?? (isWhole ? null : Incomplete))
+        return new ReceivedMessage(bus, delivery, envelope, content with { Payload = default }, error ?? (isWhole ? null : ErrorOf(manifest)))
         {
             Large = large,
             Manifest = isWhole ? manifest : null,
@@ -58,6 +58,12 @@ internal sealed class MessageDecoder(MessageBus bus, string? folder) : IDisposab
 
     private static MessageError Incomplete { get; } = new(
         MessageErrorKind.IncompleteParts, "Parts of the large message are missing or wrong. They may have been deleted, or exceeded the spool's limit.");
+
+    private MessageError ErrorOf(Manifest? manifest) =>
+        manifest is not null && Spool.CostOf(manifest) is var needed && needed > bus.Options.SpoolBytesPerSenderMax
+            ? new MessageError(MessageErrorKind.IncompleteParts, FormattableString.Invariant(
+                $"The large message exceeds the spool's limit. Read it with --spool-bytes {needed} (SpoolBytesPerSenderMax in C#)."))
+            : Incomplete;
 
     private Spool SpoolFor(in Delivery delivery) => _spool ??= new Spool(bus, delivery.Topic, folder);
 

@@ -55,6 +55,7 @@ internal static class TopicReader
                 await bus.LearnSenderAsync(delivery.Publisher, cancellationToken).ConfigureAwait(false);
             }
 
+            await reader.FetchMissingPartsAsync(delivery, cancellationToken).ConfigureAwait(false);
             ReceivedMessage? message = reader.Next(delivery, isDelivered, out ReceivedMessage? duplicate);
             if (duplicate is not null && reader.TryHold(duplicate, pending))
             {

@@ -60,6 +60,9 @@ internal sealed class Spool : IDisposable
         DeleteOrphans();
     }
 
+    /// <summary>Returns what a whole message counts towards its sender's limit.</summary>
+    public static long CostOf(Manifest manifest) => Enumerable.Range(0, manifest.Parts).Sum(part => CostOf(manifest.LengthOf(part)));
+
     public static void TryDelete(string folder)
     {
         try
@@ -107,7 +110,7 @@ internal sealed class Spool : IDisposable
             oldest.Message.Delete();
             ForgetDeleted();
             string charged = _bus.Client.ForeignSenderOf(sender) ?? "its sender";
-            ReportAbandoned(oldest.Name.Sender, $"the parts of {charged} exceed SpoolBytesPerSenderMax ({limit} bytes)");
+            ReportAbandoned(oldest.Name.Sender, $"the parts of {charged} exceed SpoolBytesPerSenderMax ({limit} bytes, --spool-bytes in a command)");
         }
 
         if (message.IsDeleted)

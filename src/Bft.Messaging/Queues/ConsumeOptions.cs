@@ -37,9 +37,12 @@ public sealed record ConsumeOptions
     /// <value>From 0 to 10,000,000. The default is 0, which drops nothing.</value>
     public int DuplicateWindow { get; init; }
 
-    /// <summary>Lets a group work on a topic whose retention can delete jobs that still wait.</summary>
-    /// <value>The default is false. The topic must then keep all jobs, or name the group under <c>--until-done</c>.</value>
-    public bool AllowRetentionLoss { get; init; }
+    /// <summary>Goes on with a notice when open jobs are deleted, lost in a restore, or withheld as dead letters.</summary>
+    /// <value>
+    /// The default is false: the consumer throws <see cref="CursorGapException"/>, and a group starts only on a topic that keeps
+    /// all jobs or names it under <c>--until-done</c>.
+    /// </value>
+    public bool AllowGaps { get; init; }
 
     /// <summary>The most jobs that this consumer runs or has claimed. After a crash, as many may be marked as redeliveries.</summary>
     /// <value>From 1 to 16,384. The default is 256.</value>

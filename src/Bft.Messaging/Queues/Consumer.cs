@@ -17,6 +17,7 @@ public sealed class Consumer : IAsyncDisposable
     private readonly SharedMember _shared;
     private readonly RecordExchange _records;
     private readonly PurgedJobs _purges;
+    private readonly GapGuard _gaps;
 #pragma warning disable CA2213 // EndAsync disposes it.
     private readonly GroupHold? _hold;
 #pragma warning restore CA2213
@@ -46,12 +47,14 @@ public sealed class Consumer : IAsyncDisposable
             Retention = store.Retention,
             IsolatesSuspects = options.IsolateSuspects,
             Subjects = options.Subjects,
+            AllowsGaps = options.AllowGaps,
         };
         ulong run = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
         _shared = new SharedMember(new QueueMember(run, store.Subject, settings, isGroup: store is GroupTopic), bus.Options.Time);
         _hold = store is GroupTopic group ? new GroupHold(bus, streams, group, _shared, options.DeadLetterTopic) : null;
-        ContentLoader loader = new(bus, streams, store, _shared, options.OnSkipped);
-        _records = new RecordExchange(bus, streams, store, _shared);
+        _gaps = new GapGuard(bus, streams, options, _shared);
+        ContentLoader loader = new(bus, streams, store, _shared, _gaps);
+        _records = new RecordExchange(bus, streams, store, _shared, options.Group);
         _purges = new PurgedJobs(streams, options, _shared);
         _restore = new RestoreCheck(bus.Client);
         _room = new RoomCheck(bus.Client, topic);
@@ -74,7 +77,7 @@ public sealed class Consumer : IAsyncDisposable
             Run(_records.CatchUpAsync),
             Run(_purges.SweepAsync),
             Run(ending => _records.StoreAsync(ending, _abort.Token)),
-            Run(new JobReader(bus, streams, store, _shared, options).RunAsync),
+            Run(new JobReader(bus, streams, store, _shared, options, _gaps).RunAsync),
             Run(loader.FetchWantedAsync),
             Run(loader.CollectLargeAsync),
             _hold is null ? Task.CompletedTask : Run(_hold.RunAsync),
@@ -84,7 +87,8 @@ public sealed class Consumer : IAsyncDisposable
     /// <summary>Waits for a job, and returns it with as many more as are ready. No two of them have the same key.</summary>
     /// <param name="count">The most jobs to return.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="BftException">The consumer cannot continue. No job is lost.</exception>
+    /// <exception cref="CursorGapException">Open jobs are gone, and <see cref="ConsumeOptions.AllowGaps"/> is not set.</exception>
+    /// <exception cref="BftException">The consumer cannot continue for another reason. No job is lost.</exception>
     public Task<IReadOnlyList<Job>> FetchAsync(int count, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(count, 1);
@@ -226,6 +230,7 @@ public sealed class Consumer : IAsyncDisposable
             }
 
             _purges.Check();
+            _gaps.Check();
             foreach (Job late in _shared.Tick().Select(delivery => (Job)delivery.Handle!))
             {
                 late.Cancel();

@@ -5,8 +5,7 @@ using Bft.Storage;
 namespace Bft.Messaging;
 
 /// <summary>Fetches the content that a member lacks: of jobs whose content it did not keep, and of large jobs.</summary>
-internal sealed class ContentLoader(
-    MessageBus bus, TopicStreams streams, IProgressStore store, SharedMember shared, Action<SlotsSkipped>? onSkipped)
+internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, IProgressStore store, SharedMember shared, GapGuard guard)
 {
     /// <summary>Each needs a subscription, and a client's subscriptions share the calls of one connection.</summary>
     private const int CollectingMax = 4;
@@ -75,12 +74,7 @@ internal sealed class ContentLoader(
                 jobs.Select(job => job.Key).OfType<MessagePosition>(),
                 found => OnFound(found, jobs[found.MessagePosition], fetching),
                 cancellationToken).ConfigureAwait(false);
-            await (missing.Count > 0 ? CatchUpIfHeldAsync(cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
-            foreach (MessagePosition position in missing)
-            {
-                OnMissing(position, jobs[position]);
-            }
-
+            await OnMissingAsync(missing, position => jobs[position], cancellationToken).ConfigureAwait(false);
             if (jobs.Contains(null))
             {
                 await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
@@ -104,8 +98,7 @@ internal sealed class ContentLoader(
             if (await LargeJobs.CollectAsync(bus, _fetcher, decoder, position, permits, ReserveAsync, cancellationToken).ConfigureAwait(false)
                 is not { } message)
             {
-                await CatchUpIfHeldAsync(cancellationToken).ConfigureAwait(false);
-                OnMissing(position, [job.Id]);
+                await OnMissingAsync([position], _ => [job.Id], cancellationToken).ConfigureAwait(false);
                 return;
             }
 
@@ -165,34 +158,42 @@ internal sealed class ContentLoader(
         return stage == Stage.Claimed;
     }
 
-    /// <summary>U3: a job that another member has just finished is deleted at once, which is no loss.</summary>
-    private Task CatchUpIfHeldAsync(CancellationToken cancellationToken) =>
-        streams.Hold?.MayHaveCopies == true ? store.CatchUpAsync(cancellationToken) : Task.CompletedTask;
-
     private void OnFound(in Delivery delivery, IEnumerable<JobId> jobs, int fetching)
     {
-        if (JobDecoder.Decode(bus, delivery) is not (JobFacts facts, var content))
-        {
-            OnMissing(delivery.MessagePosition, jobs);
-            return;
-        }
-
+        (JobFacts Facts, ReceivedMessage? Content)? found = JobDecoder.Decode(bus, delivery);
         shared.Change(member =>
         {
             foreach (JobId job in jobs.Where(_ => member.Intake.Fetching == fetching))
             {
-                // A retried dead letter has the place of the letter, whose batch is not known here.
-                member.Intake.OnFetched(job == facts.Id ? facts : facts with { Id = job, DueMs = 0, EndsBatch = false }, content);
+                if (found is (JobFacts facts, var content))
+                {
+                    // A retried dead letter has the place of the letter, whose batch is not known here.
+                    member.Intake.OnFetched(job == facts.Id ? facts : facts with { Id = job, DueMs = 0, EndsBatch = false }, content);
+                }
+                else
+                {
+                    member.Intake.OnFetchedNoJob(job);
+                }
             }
         });
     }
 
-    private void OnMissing(MessagePosition position, IEnumerable<JobId> jobs)
+    private async Task OnMissingAsync(
+        IReadOnlyList<MessagePosition> missing, Func<MessagePosition, IEnumerable<JobId>> jobsAt, CancellationToken cancellationToken)
     {
-        if (shared.Change(member => jobs.Count(job => member.Intake.OnDeleted(job.Range(endsBatch: false)))) > 0)
+        if (missing.Count == 0)
         {
-            onSkipped?.Invoke(new SlotsSkipped(position.Stream, position.Sequence, position.Sequence.Following));
-            bus.Report(BusNoticeKind.Deleted, streams.Topic, position, $"Retention deleted the job {position} before it was finished.");
+            return;
+        }
+
+        // U3: a job that another member has just finished is deleted at once, which is no loss.
+        await store.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        foreach (MessagePosition position in missing)
+        {
+            guard.OnGone(
+                new SlotsSkipped(position.Stream, position.Sequence, position.Sequence.Following),
+                intake => jobsAt(position).ToList().FindAll(job => intake.OnDeleted(job.Range(endsBatch: false))).Count > 0,
+                position);
         }
     }
 }

@@ -7,7 +7,7 @@ namespace Bft.Messaging;
 
 /// <summary>Reads a consumer's topic in order, from where its <see cref="JobIntake"/> says, and feeds it.</summary>
 internal sealed class JobReader(
-    MessageBus bus, TopicStreams streams, IProgressStore store, SharedMember shared, ConsumeOptions consuming)
+    MessageBus bus, TopicStreams streams, IProgressStore store, SharedMember shared, ConsumeOptions consuming, GapGuard guard)
 {
     /// <summary>The member reads ahead by itself, so the subscription needs less than its default.</summary>
     private const long QueueBytesMax = 4 << 20;
@@ -100,33 +100,28 @@ internal sealed class JobReader(
 
     private async Task FillGapsAsync(List<SlotsSkipped> taken, int reading, CancellationToken cancellationToken)
     {
-        // M3: the jobs are dead letters that still exist, so they must not count as finished.
-        if (taken.Exists(gap => gap.IsWithheld && PositionIn(gap.Stream) < new Offset(gap.Floor.Value, 0)))
-        {
-            throw new PolicyException(PlainText.Escape(
-                $"The topic '{streams.Topic}' has dead letters of a topic that this client may not read. Use a client that may read "
-                + "the topics of all those jobs."));
-        }
-
         taken.ForEach(gap => streams.Note(gap.Stream, gap.Floor));
         taken.RemoveAll(gap => !(PositionIn(gap.Stream) < new Offset(gap.Floor.Value, 0)));
-        if (taken is [] || streams.Hold is not { } hold || await hold.FindCopiesAsync(cancellationToken).ConfigureAwait(false) is not { } parked)
+        if (taken is [])
         {
-            taken.ForEach(gap => OnSkipped(gap, [RangeOf(gap, Offset.Max(new Offset(gap.First.Value, 0), PositionIn(gap.Stream)))], reading));
             return;
         }
 
-        // U4: the rest of a gap is finished, but another member's record of that may still be on its way.
+        ParkedMessages? parked = streams.Hold is { } hold ? await hold.FindCopiesAsync(cancellationToken).ConfigureAwait(false) : null;
         List<List<JobRange>> uncopied = [];
         foreach (SlotsSkipped gap in taken)
         {
-            uncopied.Add(await FeedCopiesAsync(RangeOf(gap, PositionIn(gap.Stream)), parked, reading, cancellationToken).ConfigureAwait(false));
+            uncopied.Add(parked is null
+                ? [RangeOf(gap, Offset.Max(new Offset(gap.First.Value, 0), PositionIn(gap.Stream)))]
+                : await FeedCopiesAsync(RangeOf(gap, PositionIn(gap.Stream)), parked, reading, cancellationToken).ConfigureAwait(false));
         }
 
+        // Another member may have finished these jobs, and its record of that may still be on its way.
         await store.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         foreach ((SlotsSkipped gap, List<JobRange> ranges) in taken.Zip(uncopied))
         {
-            OnSkipped(gap, ranges, reading);
+            guard.OnGone(gap, intake =>
+                intake.Reading == reading && ranges.FindAll(range => range.From < range.To && intake.OnDeleted(range)).Count > 0);
         }
     }
 
@@ -232,18 +227,5 @@ internal sealed class JobReader(
 
         isPart = envelope.Part is not null;
         return $"{delivery.Publisher}/{envelope.Transfer}";
-    }
-
-    private void OnSkipped(SlotsSkipped gap, List<JobRange> deleted, int reading)
-    {
-        bool isLoss = shared.Change(member => member.Intake.Reading == reading
-            && deleted.FindAll(range => range.From < range.To && member.Intake.OnDeleted(range)).Count > 0);
-        if (isLoss)
-        {
-            bus.Client.Notify(gap);
-            consuming.OnSkipped?.Invoke(gap);
-            bus.Report(BusNoticeKind.Deleted, streams.Topic, position: null, FormattableString.Invariant(
-                $"Retention deleted the batches {gap.First.Value} to {gap.Floor.Value - 1} of the stream {gap.Stream} before all their jobs were finished."));
-        }
     }
 }

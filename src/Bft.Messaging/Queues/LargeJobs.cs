@@ -6,7 +6,7 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Messaging;
 
-/// <summary>Collects the parts of a large job when it is about to run.</summary>
+/// <summary>Collects the parts of a large job when it is about to run, and those that a cursor has passed.</summary>
 /// <remarks>
 /// The parts are no jobs, so half of a large message holds nothing up. They lie shortly before their manifest, and are
 /// searched from there backwards, in steps that double up to a limit. Each step takes a permit of its own, so that a
@@ -29,7 +29,8 @@ internal static class LargeJobs
         ReceivedMessage? bare = null, whole = null;
         await ReadAsync(() => fetcher.FetchAsync([position], found => bare = MessageDecoder.DecodeWhole(bus, found), cancellationToken))
             .ConfigureAwait(false);
-        if (bare is { Envelope.Transfer: { } transfer } && Manifest.TryParse(bare.Payload) is { } manifest)
+        if (bare is { Envelope.Transfer: { } transfer } && Manifest.TryParse(bare.Payload) is { } manifest
+            && Spool.CostOf(manifest) <= bus.Options.SpoolBytesPerSenderMax)
         {
             await reserveAsync(bare.Sender, manifest.Length).ConfigureAwait(false);
             Search search = new(decoder, bare.Sender, Encoding.UTF8.GetBytes(transfer), manifest.Parts);

@@ -94,6 +94,29 @@ internal sealed class ProgressFile : IProgressStore
         MessagingStateException Damaged() => new($"The consumer's progress in {path} is damaged. Delete the file to get all jobs again.");
     }
 
+    /// <summary>Returns the progress in some saved records.</summary>
+    /// <exception cref="MessagingStateException">A record is malformed.</exception>
+    public static GroupLog LogOf(IReadOnlyList<byte[]> records, Topic jobs)
+    {
+        GroupLog log = new();
+        foreach ((int number, byte[] record) in records.Index())
+        {
+            if (log.OnMessage(new GroupMessage(default, (ulong)number, GroupTopic.SubjectOf(jobs), record, record.Length)).IsMalformed)
+            {
+                throw new MessagingStateException("The consumer's saved progress cannot be read. A newer version may have written it.");
+            }
+        }
+
+        return log;
+    }
+
+    /// <summary>Saves progress that was changed while no consumer ran. The changes stay, because they merge with it.</summary>
+    public void Replace(GroupLog log)
+    {
+        byte[] payload = RecordCodec.Encode(log.Snapshot(new MemberState()), PayloadBytesMax).Single();
+        DurableFile.Replace(_folder, SnapshotName, [HashOf(payload), payload]);
+    }
+
     public Task FollowAsync(IRecordSink sink, CancellationToken cancellationToken)
     {
         _sink = sink;
@@ -112,8 +135,8 @@ internal sealed class ProgressFile : IProgressStore
     public Task StoreAsync(OutgoingRecord record, CancellationToken cancellationToken) => Task.Run(
         () =>
         {
-            (byte[] payload, byte[] hash) = (record.Parts.Single(), new byte[Digest.Length]);
-            Sha256.Hash(payload).CopyTo(hash);
+            byte[] payload = record.Parts.Single();
+            byte[] hash = HashOf(payload);
             if (record.Claim != _claim)
             {
                 // The claim comes first, because the record may finish jobs with other subjects.
@@ -149,6 +172,13 @@ internal sealed class ProgressFile : IProgressStore
         GroupLog log = new();
         log.OnMessage(new GroupMessage(default, 0, subject, snapshot, snapshot.Length));
         return log.Subjects.Any() && !log.Knows(subject);
+    }
+
+    private static byte[] HashOf(byte[] payload)
+    {
+        byte[] hash = new byte[Digest.Length];
+        Sha256.Hash(payload).CopyTo(hash);
+        return hash;
     }
 
     private static byte[]? ReadIfPresent(string path)

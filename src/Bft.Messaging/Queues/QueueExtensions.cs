@@ -139,9 +139,9 @@ public static class QueueExtensions
             throw records.OtherSubjects();
         }
 
-        if (!options.AllowRetentionLoss && client.WhyAtRisk(jobs, records.Topic.Name, options.Subjects) is { } risk)
+        if (!options.AllowGaps && client.WhyAtRisk(jobs, records.Topic.Name, options.Subjects) is { } risk)
         {
-            throw new PolicyException($"{risk} If waiting jobs may be lost, pass --allow-retention-loss, or set ConsumeOptions.AllowRetentionLoss.");
+            throw new PolicyException($"{risk} If waiting jobs may be lost, pass --allow-gaps (AllowGaps in C#).");
         }
     }
 

@@ -5,7 +5,8 @@ using Bft.Protocol.Model;
 namespace Bft.Messaging;
 
 /// <summary>Carries records between a member and its store.</summary>
-internal sealed class RecordExchange(MessageBus bus, TopicStreams jobs, IProgressStore store, SharedMember shared) : IRecordSink
+internal sealed class RecordExchange(MessageBus bus, TopicStreams jobs, IProgressStore store, SharedMember shared, string? group)
+    : IRecordSink
 {
     /// <summary>A consumer without a group needs no quorum. It only reads more if it does not know the topic's streams.</summary>
     private static readonly TimeSpan StreamsTimeout = TimeSpan.FromSeconds(3);
@@ -25,6 +26,12 @@ internal sealed class RecordExchange(MessageBus bus, TopicStreams jobs, IProgres
         bool hasJobs = await LearnStreamsAsync(cancellationToken).ConfigureAwait(false);
         await _history.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
         await Version1Migration.RunAsync(bus.Client, jobs.Topic, shared, cancellationToken).ConfigureAwait(false);
+        if (shared.Use(member => member.IsFirst))
+        {
+            List<JobRange> deleted = hasJobs ? await FindDeletedAsync(cancellationToken).ConfigureAwait(false) : [];
+            shared.Change(member => member.OnFirstStart(deleted));
+        }
+
         shared.Change(member => member.OnHistoryRead(hasJobs));
         for (long done = 0, asked = 0; ; done = asked)
         {
@@ -89,6 +96,19 @@ internal sealed class RecordExchange(MessageBus bus, TopicStreams jobs, IProgres
         catch (SubscriptionRefusedException)
         {
             return false;
+        }
+    }
+
+    private async Task<List<JobRange>> FindDeletedAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await new JobGaps(bus.Client, jobs.Topic, group).FindDeletedAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is TooFewAnswersException or EndNotReachedException)
+        {
+            // Reading needs fewer witnesses than a listing. The consumer begins all the same, and stops at any gap.
+            return [];
         }
     }
 

@@ -42,7 +42,9 @@ internal sealed class CopyGuard(BatchStore store, Func<ClusterFile> cluster, Pub
         }
 
         ClusterFile rules = cluster();
-        if (StoredMessages.Decode(log, body, rules.Limits).All(one => LetterSources.Of(one.Message).All(job => MayRead(job, rules))))
+        bool isWriter = log.Header.Publisher == client;
+        IEnumerable<LetterSource> jobs = StoredMessages.Decode(log, body, rules.Limits).SelectMany(one => LetterSources.Of(one.Message));
+        if (jobs.All(job => MayRead(job.Topic, rules) && (isWriter || !IsPurged(job, rules))))
         {
             return frame;
         }
@@ -53,8 +55,7 @@ internal sealed class CopyGuard(BatchStore store, Func<ClusterFile> cluster, Pub
 
     private static bool IsParked(Topic topic) => topic.Name.StartsWith(BuiltInTopics.Parked, StringComparison.Ordinal);
 
-    /// <summary>A removed topic's name may fall under a wider entry, whose readers never had the jobs from before the removal.</summary>
-    private bool MayRead(LetterSource job, ClusterFile rules)
+    private bool MayRead(Topic jobs, ClusterFile rules)
     {
 #if PLANTED
         if (Planted.Is("letter-open-to-its-topic"))
@@ -62,8 +63,13 @@ internal sealed class CopyGuard(BatchStore store, Func<ClusterFile> cluster, Pub
             return true;
         }
 #endif
-        return rules.MayRead(job.Topic, client) && (!rules.Directory.IsDeleted(job.Topic) || store.TryFind(job.Stream, out _));
+        return rules.MayRead(jobs, client);
     }
+
+    /// <summary>The topic's present readers may have come after the purge, and so could never read this job there.</summary>
+    /// <remarks>The store keeps its counter if the admin is replaced, and the directory has it a moment earlier.</remarks>
+    private bool IsPurged(LetterSource job, ClusterFile rules) =>
+        (store.PurgedUpTo(job.Topic) > 0 || rules.Directory.PurgeOf(job.Topic) is not null) && !store.TryFind(job.Stream, out _);
 
     /// <summary>The name of the copies has only a hash of the original's, which this witness stores or has purged.</summary>
     private Topic? OriginalOf(Topic copies)

@@ -23,11 +23,13 @@ public sealed class UnfinishedWorkTests(RunningCluster running)
     }
 
     [Fact]
-    public async Task A_large_message_that_lacks_parts_stops_a_cursor_until_it_is_given_up()
+    public async Task A_large_message_without_room_stops_a_cursor_until_it_gets_room_or_is_given_up()
     {
-        await _cluster.RunAsync(RandomNumberGenerator.GetBytes(2_500_000), "publish", "partial", "--chunked");
+        byte[] content = RandomNumberGenerator.GetBytes(2_500_000);
+        await _cluster.RunAsync(content, "publish", "partial", "--chunked");
         await _cluster.OkAsync("publish", "partial", "next");
-        string[] read = ["subscribe", "partial", "--cursor", "c", "--tail", "2", "--raw", "--count", "2", "--timeout", "60"];
+        string[] any = ["subscribe", "partial", "--raw", "--count", "2", "--timeout", "60"];
+        string[] read = [.. any, "--cursor", "c", "--spool-bytes", "1MiB"];
 
         BftResult stopped = await _cluster.RunAsync(read);
         BftResult again = await _cluster.RunAsync(read);
@@ -35,6 +37,27 @@ public sealed class UnfinishedWorkTests(RunningCluster running)
 
         Assert.Equal((10, 10, "next"), (stopped.ExitCode, again.ExitCode, accepted.Output));
         Assert.Contains("--allow-gaps", stopped.Error, StringComparison.Ordinal);
+        Assert.Contains("--spool-bytes 2500000", stopped.Error, StringComparison.Ordinal);
+        Assert.Equal(10, (await _cluster.RunAsync([.. any, "--cursor", "d", "--spool-bytes", "1MiB"])).ExitCode);
+        BftResult whole = await _cluster.OkAsync([.. any, "--cursor", "d", "--spool-bytes", "2500000"]);
+        Assert.Equal([.. content, .. "next"u8], whole.OutputBytes);
+    }
+
+    [Fact]
+    public async Task A_worker_stops_with_10_at_a_gap_and_the_command_in_its_error_lets_it_go_on()
+    {
+        await _cluster.OkAsync("publish", "dead/forged", "secret", "--header", "dead-topic=inbox/nobody");
+        await _cluster.OkAsync("publish", "dead/forged", "open");
+        foreach (string option in (string[])["--group", "--name"])
+        {
+            string[] work = ["consume", "dead/forged", option, "mender", "--raw", "--count", "1", "--timeout", "60"];
+
+            BftResult stopped = await _cluster.RunAsync(work);
+            await _cluster.OkAsync("cursors", "accept-gaps", "dead/forged", option, "mender");
+
+            Assert.Equal((10, "open"), (stopped.ExitCode, (await _cluster.OkAsync(work)).Output));
+            Assert.Contains($"`bft cursors accept-gaps dead/forged {option} mender`", stopped.Error, StringComparison.Ordinal);
+        }
     }
 
     [Theory]

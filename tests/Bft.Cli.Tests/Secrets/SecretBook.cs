@@ -20,6 +20,7 @@ internal sealed class SecretBook(Random random)
     public string Make(string author, string topic)
     {
         Secret secret = new(random.GetHexString(20), author, topic) { Readers = _readers.GetValueOrDefault(topic) };
+        secret.EverReaders.UnionWith(secret.Readers ?? []);
         _secrets.Add(secret);
         return secret.Text;
     }
@@ -27,14 +28,22 @@ internal sealed class SecretBook(Random random)
     public void SetReaders(string topic, string[] readers)
     {
         _readers[topic] = readers;
-        foreach (Secret secret in _secrets.Where(secret => secret.Topic == topic))
+        foreach (Secret secret in _secrets.Where(secret => secret.Topic == topic && !secret.IsPurged))
         {
             secret.Readers = readers;
+            secret.EverReaders.UnionWith(readers);
         }
     }
 
-    /// <summary>The topic's next messages may be public. Those that it had, and their copies, are not.</summary>
-    public void RemoveEntry(string topic) => _readers.Remove(topic);
+    /// <summary>No later reader may get what the topic had, or a copy of it. Its next messages stay private too.</summary>
+    public void Purge(string topic)
+    {
+        foreach (Secret secret in _secrets.Where(secret => secret.Topic == topic && !secret.IsPurged))
+        {
+            secret.IsPurged = true;
+            secret.Readers = secret.Readers is null ? null : [.. secret.EverReaders];
+        }
+    }
 
     public void RemoveClient(string client)
     {
@@ -46,6 +55,7 @@ internal sealed class SecretBook(Random random)
         foreach (Secret secret in _secrets)
         {
             secret.Readers = secret.Readers?.Except([client]).ToArray();
+            secret.EverReaders.Remove(client);
         }
     }
 
@@ -65,5 +75,10 @@ internal sealed class SecretBook(Random random)
     {
         /// <summary>Null for a public one.</summary>
         public string[]? Readers { get; set; }
+
+        /// <summary>A worker that has had the job may get its own letter again after a purge.</summary>
+        public HashSet<string> EverReaders { get; } = new(StringComparer.Ordinal);
+
+        public bool IsPurged { get; set; }
     }
 }

@@ -129,10 +129,14 @@ public sealed class SecretTests(ITestOutputHelper output) : IDisposable
 
     private async Task RemoveTopicAsync(string topic)
     {
-        if (await StepAsync(_admin, "topic", "remove", topic, _random.Next(2) == 0 ? "--keep-messages" : "--yes"))
+        bool keepsMessages = _random.Next(2) == 0;
+        if (await StepAsync(_admin, "topic", "remove", topic, keepsMessages ? "--keep-messages" : "--yes"))
         {
             _entries.Remove(topic);
-            _book.RemoveEntry(topic);
+            if (!keepsMessages)
+            {
+                _book.Purge(topic);
+            }
         }
     }
 

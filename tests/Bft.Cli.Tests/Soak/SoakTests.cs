@@ -85,7 +85,7 @@ public sealed class SoakTests(ITestOutputHelper output) : IDisposable
 
         _clients["loader"] = Start("publish bulk --lines - --quiet --identity loader");
         _clients["reader"] = Start("subscribe jobs --cursor soak --raw --identity reader");
-        _clients["worker"] = Start("consume jobs --group mill --allow-retention-loss --raw --identity worker");
+        _clients["worker"] = Start("consume jobs --group mill --allow-gaps --raw --identity worker");
         _clients["responder"] = Start("reply --exec cat --identity responder");
     }
 

@@ -30,7 +30,6 @@ public sealed class DeadLetterRightsTests : DirectoryTest
         Assert.True(list.HasWithheld);
 
         await SetReadersAsync("ben");
-        await PurgeAsync(Payroll);
 
         Assert.Equal(["salary", "open", "bonus"], await ReadAsync(ben, Letters));
         await UntilAsync(async () => await ReadAsync(ann, Letters) is ["open"]);
@@ -66,16 +65,46 @@ public sealed class DeadLetterRightsTests : DirectoryTest
         Assert.Contains(Payroll, refused.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task M3_the_letters_of_a_removed_topic_do_not_open_to_the_wider_entry()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task M3_the_letter_of_a_purged_job_stays_with_its_worker_and_does_not_open_to_later_readers(bool removes)
     {
         MessageBus ann = Start("ann"), ben = Start("ben");
         await FailAsync(ann, Payroll, "salary");
 
-        await ChangeAsync(edit => edit.RemoveTopic(Payroll));
+        await (removes ? ChangeAsync(edit => edit.RemoveTopic(Payroll)) : PurgeAsync(Payroll));
+        await SetReadersAsync("ann", "ben");
         await FailAsync(ben, Payroll, "new use");
 
         Assert.Equal(["new use"], await ReadAsync(ben, Letters));
+        Assert.Equal(["new use", "salary"], (await ReadAsync(ann, Letters)).Order(StringComparer.Ordinal));
+        Assert.True((await new GroupAdmin(ben, "mill").ListDeadLettersAsync(Payroll, Limit)).HasWithheld);
+    }
+
+    [Fact]
+    public async Task M3_a_forged_letter_stops_a_cursor_and_a_worker_only_until_it_is_accepted()
+    {
+        MessageBus ann = Start("ann"), ben = Start("ben");
+        ReadOptions saved = new() { UntilEnd = true, CursorName = "audit" };
+        ConsumeOptions repair = new() { StopAfter = 1 };
+        await PublishAsync(ann, "open", topic: Letters);
+        await ForgeAsync("nobody/reads/this"u8.ToArray());
+        await ForgeAsync([0xFF, 0]);
+        await ForgeAsync("nobody/reads/this"u8.ToArray());
+        await Assert.ThrowsAsync<CursorGapException>(() => AckAllAsync(ben.ReadAsync(Letters, saved)));
+        await Assert.ThrowsAsync<CursorGapException>(() => ben.ConsumeAsync(Letters, (_, _) => Task.CompletedTask, new(), Limit));
+
+        IReadOnlyList<SlotsSkipped> accepted = await ben.Client.Cursors.AcceptGapsAsync(new(Letters), "audit", null, Limit);
+        Assert.Equal(accepted, await ben.AcceptGapsAsync(Letters, repair, Limit));
+
+        Assert.Equal([true, true], accepted.Select(gap => gap.IsWithheld));
+        Assert.Contains("ann@acme: forged", await AckAllAsync(ben.ReadAsync(Letters, saved)));
+        Assert.Empty(await AckAllAsync(ben.ReadAsync(Letters, saved)));
+        await PublishAsync(ann, "last", topic: Letters);
+        await ben.ConsumeAsync(Letters, null, Limit).FirstAsync(job => job.GetText() == "last", Limit);
+
+        Task ForgeAsync(byte[] topic) => ann.PublishAsync(Letters, Text("forged") with { Headers = [new("dead-topic", topic)] }, null, Limit);
     }
 
     [Fact]
@@ -86,7 +115,7 @@ public sealed class DeadLetterRightsTests : DirectoryTest
         ConsumeOptions repair = new() { Group = "repair", StopAfter = 1 };
         await FailAsync(ann, Payroll, "salary");
 
-        await Assert.ThrowsAsync<PolicyException>(() => ben.ConsumeAsync(Letters, (_, _) => Task.CompletedTask, repair, Limit));
+        await Assert.ThrowsAsync<CursorGapException>(() => ben.ConsumeAsync(Letters, (_, _) => Task.CompletedTask, repair, Limit));
         await ann.ConsumeAsync(Letters, (job, _) => job.TermAsync("again"), repair, Limit);
 
         Assert.Equal(["salary"], await ReadAsync(ann, "dead/repair@acme"));

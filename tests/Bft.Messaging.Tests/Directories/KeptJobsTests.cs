@@ -19,8 +19,8 @@ public sealed class KeptJobsTests : DirectoryTest
         string refusal = (await Assert.ThrowsAsync<PolicyException>(() => ann.OpenConsumerAsync(Jobs, Mill))).Message;
 
         Assert.Contains($"`bft topic edit {Jobs} --until-done group/mill@acme`", refusal, StringComparison.Ordinal);
-        Assert.Contains("AllowRetentionLoss", refusal, StringComparison.Ordinal);
-        await (await ann.OpenConsumerAsync(Jobs, Mill with { AllowRetentionLoss = true })).DisposeAsync();
+        Assert.Contains("AllowGaps", refusal, StringComparison.Ordinal);
+        await (await ann.OpenConsumerAsync(Jobs, Mill with { AllowGaps = true })).DisposeAsync();
         await KeepAsync("group/mill@acme");
         await using Consumer consumer = await ann.OpenConsumerAsync(Jobs, Mill);
         await TakeAsync(consumer, "job");
@@ -59,6 +59,57 @@ public sealed class KeptJobsTests : DirectoryTest
         }
 
         Assert.Equal(2, (await ann.Client.GetHoldsAsync(new Topic(Jobs), Limit))[0].Messages);
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task R12_a_group_stops_after_a_later_retention_has_deleted_its_jobs_until_one_member_accepts_that()
+    {
+        MessageBus ann = Start("ann"), ben = Start("ben");
+        await PublishAsync(ann, "done");
+        await ann.ConsumeAsync(Jobs, (_, _) => Task.CompletedTask, Mill with { StopAfter = 1 }, Limit);
+        await PublishAsync(ann, "deleted");
+        await DeleteAllAsync(ann);
+        await KeepAsync("mill");
+        await PublishAsync(ann, "kept");
+
+        CursorGapException stopped = await Assert.ThrowsAsync<CursorGapException>(
+            () => ann.ConsumeAsync(Jobs, (_, _) => Task.CompletedTask, Mill with { StopAfter = 1 }, Limit));
+
+        Assert.Contains($"`bft cursors accept-gaps {Jobs} --group mill@acme`", stopped.Message, StringComparison.Ordinal);
+        Assert.Equal([stopped.Gap], await ann.AcceptGapsAsync(Jobs, Mill, Limit));
+        await using Consumer consumer = await ben.OpenConsumerAsync(Jobs, Mill);
+        await TakeAsync(consumer, "kept");
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task R12_a_new_group_begins_after_what_is_deleted_and_a_retried_letter_whose_job_is_deleted_is_a_gap()
+    {
+        MessageBus ann = Start("ann");
+        await PublishAsync(ann, "gone before");
+        await DeleteAllAsync(ann);
+        await PublishAsync(ann, "broken");
+        await ann.ConsumeAsync(Jobs, (job, _) => job.TermAsync("no"), Mill with { StopAfter = 1 }, Limit);
+        Assert.Single((await new GroupAdmin(ann, "mill").RetryAllDeadLettersAsync(null, Limit)).Handled);
+        await DeleteAllAsync(ann);
+
+        await Assert.ThrowsAsync<CursorGapException>(() => ann.ConsumeAsync(Jobs, (_, _) => Task.CompletedTask, Mill, Limit));
+
+        Assert.Single((await ann.AcceptGapsAsync(Jobs, Mill, Limit))!);
+        await PublishAsync(ann, "next");
+        await using Consumer consumer = await ann.OpenConsumerAsync(Jobs, Mill);
+        await TakeAsync(consumer, "next");
+    }
+
+    /// <summary>Gives the topic a retention until every witness has deleted its messages.</summary>
+    private async Task DeleteAllAsync(MessageBus bus)
+    {
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Jobs, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(1) }));
+        await UntilAsync(async () => (await bus.Client.GetStatusAsync(Limit)).All(witness =>
+            witness.Status?.Streams.Where(stream => stream.Topic.Name == Jobs).All(stream => stream.Floor > stream.Tip) == true));
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Jobs, ["*"], ["*"])));
+        await bus.Client.Directory.RefreshAsync(Limit);
     }
 
     private Task KeepAsync(string consumer) => ChangeAsync(edit =>

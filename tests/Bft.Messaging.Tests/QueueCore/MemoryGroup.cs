@@ -13,6 +13,8 @@ internal sealed class MemoryGroup(long retainBytes)
 
     public long NowMs { get; set; }
 
+    public bool AllowsGaps { get; init; }
+
     public bool IsolatesSuspects { get; init; } = true;
 
     public int Written => _messages.Count;
@@ -55,6 +57,7 @@ internal sealed class MemoryGroup(long retainBytes)
                 PayloadBytesMax = 256 << 10,
                 Retention = new GroupRetention(retainBytes, AgeMs: null),
                 IsolatesSuspects = group.IsolatesSuspects,
+                AllowsGaps = group.AllowsGaps,
             };
             Member = new QueueMember(run, subject, settings, isGroup: true);
             Member.Dispatcher.Demand = 256;

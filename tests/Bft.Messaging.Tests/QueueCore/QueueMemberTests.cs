@@ -107,7 +107,7 @@ public sealed class QueueMemberTests
     [Fact]
     public void A_running_job_keeps_its_key_although_retention_deletes_it_and_a_newcomer_takes_its_partition()
     {
-        MemoryGroup group = new(retainBytes: 4_000_000);
+        MemoryGroup group = new(retainBytes: 4_000_000) { AllowsGaps = true };
         byte partition = (byte)Partitions.In(Partitions.AssignedTo(own: 2, [1])).First();
         JobFacts first = JobIn(stream: 1, batch: 0) with { Key = 7, Partition = partition };
         JobFacts second = JobIn(stream: 1, batch: 1) with { Key = 7, Partition = partition };
@@ -127,10 +127,38 @@ public sealed class QueueMemberTests
         Assert.Equal(1, Work(group, newcomer));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void R12_a_deleted_job_that_another_member_runs_is_a_gap_only_if_it_fails_there(bool fails)
+    {
+        MemoryGroup group = new(retainBytes: 4_000_000);
+        JobFacts job = JobIn(stream: 1, batch: 0);
+        MemoryGroup.Host busy = group.Join();
+        busy.Member.Intake.OnRead(job, "job");
+        group.Settle(busy);
+        JobDelivery running = busy.Member.TryTake()!;
+        MemoryGroup.Host newcomer = group.Join();
+        newcomer.Member.Intake.OnDeleted(job.Id.Range(endsBatch: true));
+        Assert.Null(newcomer.Member.Intake.Gap);
+
+        if (fails)
+        {
+            busy.Member.Dispatcher.Fail(running, "It failed.", delayMs: 3_600_000);
+        }
+        else
+        {
+            busy.Member.Dispatcher.Ack(running);
+        }
+
+        group.Settle(busy, newcomer);
+        Assert.Equal(fails, newcomer.Member.Intake.Gap is not null);
+    }
+
     [Fact]
     public void A_failed_job_that_retention_has_deleted_no_longer_holds_up_its_key()
     {
-        MemoryGroup group = new(retainBytes: 4_000_000);
+        MemoryGroup group = new(retainBytes: 4_000_000) { AllowsGaps = true };
         MemoryGroup.Host host = group.Join();
         JobFacts failed = JobIn(stream: 1, batch: 0) with { Key = 7 };
         host.Member.Intake.OnRead(failed, "job");

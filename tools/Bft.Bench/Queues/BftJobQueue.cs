@@ -32,7 +32,7 @@ internal sealed class BftJobQueue(BenchCluster cluster, Publisher publisher) : I
     public async Task WorkAsync(int worker, bool areJobsUneven, Func<ReadOnlyMemory<byte>, Task> handler, CancellationToken stop)
     {
         await using MessageBus bus = cluster.Connect(BenchCluster.ReceiverName(worker)).CreateBus();
-        ConsumeOptions options = new() { Group = BenchCluster.Group, AllowRetentionLoss = true };
+        ConsumeOptions options = new() { Group = BenchCluster.Group, AllowGaps = true };
         await bus.ConsumeAsync(BenchCluster.Topic.Name, (job, _) => handler(job.Payload), options, stop);
     }
 

@@ -99,7 +99,7 @@ internal sealed class MessagingWorkload(BftTestCluster cluster, BenchOptions opt
 
     private async Task ConsumeAsync(string topic, Action onMessage, CancellationToken over)
     {
-        ConsumeOptions consuming = new() { Group = "workers", MaxAckPending = 16_384, AllowRetentionLoss = true };
+        ConsumeOptions consuming = new() { Group = "workers", MaxAckPending = 16_384, AllowGaps = true };
         await foreach (Job job in _bob.ConsumeAsync(topic, consuming, over))
         {
             await job.AckAsync(over);

@@ -10,6 +10,10 @@ internal sealed class NoLoss(GroupRun run) : GroupChecker(run, "validity", "no-l
         {
             Fail($"The group's progress has passed job {story.Job}, which is neither done nor a dead letter.");
         }
+        else if (!story.IsFinished && !Run.Operator.AllowsGaps)
+        {
+            Fail($"The group's progress has passed the deleted job {story.Job}, although nobody has allowed gaps (R12).");
+        }
     }
 
     public void OnDuplicate(JobStory story)

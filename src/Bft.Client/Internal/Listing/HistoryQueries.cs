@@ -49,6 +49,32 @@ internal sealed class HistoryQueries(IHistoryHost host)
         return end;
     }
 
+    /// <summary>R1, R12: reads one batch after each position, so that the receiver compares the digests there.</summary>
+    public async Task CheckAsync(Cursor position, string cursorName, CancellationToken cancellationToken)
+    {
+        TopicEnd end = await FindEndAsync(position.Topic, SubscriptionOptions.Default, cancellationToken).ConfigureAwait(false);
+        CheckPosition(position, end, saved: null, new SubscriptionOptions { CursorName = cursorName });
+        Cursor start = end.Positions.Copy();
+        Cursor until = end.Positions.Copy();
+        foreach ((StreamId stream, CursorPosition at) in position.Positions)
+        {
+            Sequence last = end.Positions.PositionOf(stream).Next;
+            if (at.Last == default || at.Next > last)
+            {
+                continue;
+            }
+
+            start.Set(stream, at);
+            if (at.Next < last)
+            {
+                until.Set(stream, new CursorPosition(at.Next.Following));
+            }
+        }
+
+        SubscriptionOptions options = new() { StartAt = start, Until = until, KnownEnd = end.Positions, ExpectsGaps = true };
+        await host.ReadAsync(position.Topic, options, static _ => { }, cancellationToken).ConfigureAwait(false);
+    }
+
     /// <summary>R11: finds an end that the whole lists of n − f witnesses do not go beyond.</summary>
     public Task<TopicEnd> FindQuorumEndAsync(Topic topic, CancellationToken cancellationToken) =>
         host.SearchAsync(topic, new() { From = StartFrom.Latest, IsEndSearch = true, RequireQuorum = true }, cancellationToken);

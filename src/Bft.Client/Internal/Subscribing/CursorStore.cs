@@ -106,6 +106,12 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     /// <inheritdoc cref="AcceptGap"/>
     public void AcceptRestores(int count) => AcceptGap(Restores, new Sequence((ulong)count));
 
+    /// <summary>M3: the reader may skip the withheld dead letters below this batch.</summary>
+    public Sequence AcceptedWithheldOf(StreamId stream) => AcceptedFloorOf(WithheldIn(stream));
+
+    /// <inheritdoc cref="AcceptGap"/>
+    public void AcceptWithheld(StreamId stream, Sequence end) => AcceptGap(WithheldIn(stream), end);
+
     /// <summary>Makes the accepted gaps durable.</summary>
     public void SaveGaps()
     {
@@ -169,6 +175,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
         {
             _leases.Remove(stream);
             _gaps.TryRemove(stream, out _);
+            _gaps.TryRemove(WithheldIn(stream), out _);
             _savedGaps.Remove(stream);
             Cursor.Forget(stream);
         }
@@ -264,6 +271,9 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     }
 
     public void Dispose() => _journal.Dispose();
+
+    /// <summary>This is no stream's id. Readable letters lie between the withheld ones, and their deletion must stay a gap.</summary>
+    private static StreamId WithheldIn(StreamId stream) => new(Sha256.Hash(Encoding.ASCII.GetBytes($"bft.withheld {stream}")));
 
     /// <summary>Whether every message that was seen of this batch is committed, so that its rest is no redelivery.</summary>
     private bool IsAllCommitted(StreamId stream, CursorPosition seen) =>

@@ -40,10 +40,10 @@ internal sealed class PositionGuard(Topic topic, SubscriptionOptions options, Cu
         }
     }
 
-    /// <summary>M3: the batches still exist, so a cursor never records them as an accepted gap.</summary>
+    /// <summary>M3: the batches still exist, so a cursor accepts them only when it is told to.</summary>
     public void OnWithheld(SlotsSkipped gap)
     {
-        if (IsOn && (cursor is not null || !IsAccepted(gap, restores: 0)))
+        if (IsOn && !(cursor is null ? IsAccepted(gap, restores: 0) : gap.Floor <= cursor.AcceptedWithheldOf(gap.Stream)))
         {
             Stop ??= new CursorGapException(topic, options.CursorName, gap);
         }

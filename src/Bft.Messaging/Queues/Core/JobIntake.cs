@@ -24,7 +24,7 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     private readonly Dictionary<StreamKey, Offset> _read = []; // bound: the topic's streams
     private readonly HashSet<JobId> _retried = []; // dead letters that were retried and are not fetched yet; bound: their marks
     private readonly HashSet<JobId> _awaited = []; // claims that this member must read before it can go on; bound: the claims
-    private readonly HashSet<JobId> _deletedElsewhere = []; // deleted, unread jobs that another member holds; bound: the claims
+    private readonly Dictionary<JobId, JobRange> _deletedElsewhere = []; // unread jobs that another member holds; bound: the claims
     private readonly HashSet<JobShare> _paused = []; // bound: the topic's senders
     private long _pausedAtMs;
     private bool _hasUnreadMarks;
@@ -40,6 +40,9 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     public HeldParts Parts { get; } = new(progress, changes);
 
     public JobSubjects Subjects { get; } = new(settings.Subjects, changes);
+
+    /// <summary>R12: the first open jobs that were found to be gone, unless gaps are allowed. The host must then stop.</summary>
+    public JobRange? Gap { get; private set; }
 
     /// <summary>Whether the host should pass on the next message.</summary>
     public bool HasRoom => _readAhead.NeedsMore || _awaited.Count > 0;
@@ -59,10 +62,10 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
             _probes = [.. jobs.FailedBeforeOthers().Take(ProbesMax).Select(job => new WantedJob(job.Id, job.Mark.Origin))];
         }
 
-        foreach (JobId id in _deletedElsewhere.Where(id => !IsHeldElsewhere(id)).ToArray())
+        foreach ((JobId id, JobRange range) in _deletedElsewhere.Where(job => !IsHeldElsewhere(job.Key)).ToArray())
         {
             _deletedElsewhere.Remove(id);
-            OnDeleted(id.Range(endsBatch: false));
+            OnDeleted(range);
         }
     }
 
@@ -145,8 +148,16 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     /// <summary>The parts of a large job are collected.</summary>
     public void OnCollected(OpenJob job, object content) => jobs.Attach(job, content);
 
-    /// <summary>Retention has deleted these jobs. Returns true if one of them may not have been finished.</summary>
-    /// <remarks>A job that another member holds stays open until that member gives it up, so that it keeps its key.</remarks>
+    /// <summary>What <see cref="Wanted"/> has named is a message that needs no handler.</summary>
+    public void OnFetchedNoJob(JobId id)
+    {
+        _awaited.Remove(id);
+        _retried.Remove(id);
+        changes.FinishUnhandled(id.Range(endsBatch: false));
+    }
+
+    /// <summary>These jobs are deleted, lost or withheld. Returns true if one of them may not have been finished.</summary>
+    /// <remarks>A job that another member holds is left to that member until it gives the job up, so the job keeps its key.</remarks>
     public bool OnDeleted(JobRange range)
     {
         JobId first = new(range.Stream, range.From);
@@ -161,13 +172,16 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
         IEnumerable<JobId> held = progress.Claimed.Where(id => id.Stream == range.Stream && !(id.At < range.From) && id.At < range.To);
         foreach (JobId id in held.Where(IsHeldElsewhere).Order(JobId.Order).ToArray())
         {
-            FinishUnlessEmpty(range with { From = from, To = id.At });
+            PassOver(range with { From = from, To = id.At });
             _awaited.Remove(id);
-            _deletedElsewhere.Add(id);
-            from = id.Range(endsBatch: false).To;
+
+            // Only its holder knows whether the job ends its batch, so the rest of that is no gap yet.
+            JobRange left = id.Range(endsBatch: !settings.AllowsGaps);
+            from = left.To < range.To ? left.To : range.To;
+            _deletedElsewhere[id] = left with { To = from };
         }
 
-        FinishUnlessEmpty(range with { From = from });
+        PassOver(range with { From = from });
         return true;
     }
 
@@ -223,7 +237,11 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     public void OnPurged(IReadOnlySet<StreamKey> streams)
     {
         streams.ToList().ForEach(stream => _read.Remove(stream));
-        _deletedElsewhere.RemoveWhere(id => streams.Contains(id.Stream));
+        foreach (JobId id in _deletedElsewhere.Keys.Where(id => streams.Contains(id.Stream)).ToArray())
+        {
+            _deletedElsewhere.Remove(id);
+        }
+
         _probes = [];
     }
 
@@ -238,7 +256,7 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     public void Await(IEnumerable<JobId> claims)
     {
         _awaited.Clear();
-        _awaited.UnionWith(claims.Where(id => !_deletedElsewhere.Contains(id)));
+        _awaited.UnionWith(claims.Where(id => !_deletedElsewhere.ContainsKey(id)));
     }
 
     private static bool LacksContent(OpenJob job) => job is { Content: null, Facts.IsLarge: false };
@@ -261,7 +279,7 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
     private JobId[] UnreadMarks()
     {
         JobId[] unread = !_hasUnreadMarks ? [] : [.. progress.Marks
-            .Where(job => job.Value.Origin is null && jobs.Find(job.Id) is null && !_deletedElsewhere.Contains(job.Id))
+            .Where(job => job.Value.Origin is null && jobs.Find(job.Id) is null && !_deletedElsewhere.ContainsKey(job.Id))
             .Select(job => job.Id).Take(settings.ReadyMax)];
         _hasUnreadMarks = unread.Length > 0;
         return unread;
@@ -277,11 +295,24 @@ internal sealed class JobIntake(QueueSettings settings, TopicProgress progress, 
 #endif
         progress.MarkOf(id) is { Holder: not 0 } mark && mark.Holder != jobs.Run;
 
-    private void FinishUnlessEmpty(JobRange range)
+    private void PassOver(JobRange range)
     {
-        if (range.From < range.To)
+        if (!(range.From < range.To) || !progress.OpenIn(range).Any())
+        {
+            return;
+        }
+
+        bool isAllowed = settings.AllowsGaps;
+#if PLANTED
+        isAllowed |= Crypto.Planted.Is("group-passes-deleted-jobs");
+#endif
+        if (isAllowed)
         {
             changes.FinishUnhandled(range);
+        }
+        else
+        {
+            Gap ??= progress.OpenIn(range).First();
         }
     }
 

@@ -38,7 +38,8 @@ internal sealed class QueueMember : IProgressListener
     private bool _isWhole;
     private bool _needsReview;
     private bool _owesSnapshot;
-    private bool _hasShrunk; // since the last snapshot, which is a reason for a record even without a group
+    private bool _isSnapshotUrgent; // it is a reason for a record even without a group
+    private bool _hasRecord; // of any member, about this topic
     private bool _awaitsOwnSnapshot; // it is written and not read back yet, so the schedule does not know of it
 
     /// <param name="run">A random number for this process, other than 0.</param>
@@ -90,6 +91,9 @@ internal sealed class QueueMember : IProgressListener
     /// <summary>Whether retention has deleted progress that no member could replace. The host must then stop.</summary>
     public bool HasLostProgress { get; private set; }
 
+    /// <summary>R12: whether nobody has worked on the topic under this name yet. It counts once the history is passed on.</summary>
+    public bool IsFirst => !_hasRecord && _log.IsWhole(_subject);
+
     /// <summary>Whether a job could come again, or count as crashed, if no further record were stored.</summary>
     public bool HasUnsavedWork => _changes.HasNews || _lastWithChanges > _stored || Dispatcher.Claims > 0;
 
@@ -123,6 +127,7 @@ internal sealed class QueueMember : IProgressListener
     public bool OnMessage(GroupMessage message, bool isLive)
     {
         LogEntry entry = _log.OnMessage(message);
+        _hasRecord = _hasRecord || IsAboutOwnTopic(message, entry);
         _replaced.OnMessage(message, entry);
         _snapshots.OnMessage(message, entry, isLive ? _clock.WallMs : Math.Min(_clock.WallMs, entry.Record?.Member.TimeMs ?? 0));
         if (_isGroup && entry.Record is { } read)
@@ -179,7 +184,7 @@ internal sealed class QueueMember : IProgressListener
         Recorded.Forget(streams, isFinal);
         _jobs.Shares.OnPurged(streams);
         Intake.OnPurged(streams);
-        (_owesSnapshot, _hasShrunk, _needsReview) = (true, true, true);
+        (_owesSnapshot, _isSnapshotUrgent, _needsReview) = (true, true, true);
     }
 
     /// <summary>Another topic of the group was removed with all its jobs.</summary>
@@ -190,6 +195,18 @@ internal sealed class QueueMember : IProgressListener
     {
         _log.OnMigrated(converted);
         _owesSnapshot = true;
+    }
+
+    /// <summary>R12: what was deleted before the first start is no gap. Call it before <see cref="OnHistoryRead"/>.</summary>
+    /// <remarks>The first record says so, and it is written even without a job, so that no later start counts as the first.</remarks>
+    public void OnFirstStart(IEnumerable<JobRange> deleted)
+    {
+        foreach (JobRange range in deleted)
+        {
+            _changes.FinishUnhandled(range);
+        }
+
+        _isSnapshotUrgent |= !_isGroup;
     }
 
     /// <summary>All that the group's topic held when this member started was passed on.</summary>
@@ -214,8 +231,9 @@ internal sealed class QueueMember : IProgressListener
     }
 
     /// <summary>Begins the next delivery, or returns null.</summary>
-    public JobDelivery? TryTake() =>
-        _isWhole && !Intake.Subjects.AreRefused && (_members.HasLease || !_isGroup) ? Dispatcher.TryTake(_stored) : null;
+    public JobDelivery? TryTake() => _isWhole && Intake is { Subjects.AreRefused: false, Gap: null } && (_members.HasLease || !_isGroup)
+        ? Dispatcher.TryTake(_stored)
+        : null;
 
     /// <summary>Returns the record to store next, or null. The host calls <see cref="OnStored"/> when it is durable.</summary>
     public OutgoingRecord? TryTakeRecord()
@@ -253,7 +271,7 @@ internal sealed class QueueMember : IProgressListener
 #if PLANTED
         isSnapshotDue &= !Crypto.Planted.Is("group-never-snapshots");
 #endif
-        return _changes.HasNews || (isSnapshotDue && _hasShrunk) || (_isGroup && (isSnapshotDue || HasMemberNews()))
+        return _changes.HasNews || (isSnapshotDue && _isSnapshotUrgent) || (_isGroup && (isSnapshotDue || HasMemberNews()))
             ? Record(isSnapshotDue, isLeaving: false)
             : null;
     }
@@ -304,6 +322,10 @@ internal sealed class QueueMember : IProgressListener
             Recorded.Merge(section with { Marks = [], Unhandled = [] });
         }
     }
+
+    private bool IsAboutOwnTopic(GroupMessage message, LogEntry entry) =>
+        (message.Subject == _subject && (entry.Record is not null || entry.Version1 is not null))
+        || entry.Record?.Sections.Any(section => section.Subject == _subject) == true;
 
     private bool CanAnswer(string subject) => _log.Knows(subject) && _log.IsWhole(subject);
 
@@ -400,7 +422,7 @@ internal sealed class QueueMember : IProgressListener
             WantsSnapshot = state.IsRollCall && !_isWhole && !isLeaving,
         };
         (_recordedAtMs, _owesSnapshot, _awaitsOwnSnapshot) = (_clock.NowMs, _owesSnapshot && !isSnapshot, _awaitsOwnSnapshot || isSnapshot);
-        _hasShrunk &= !isSnapshot;
+        _isSnapshotUrgent &= !isSnapshot;
         _lastWithChanges = _changes.HasNews ? state.Number : _lastWithChanges;
         ProgressSection changes = _changes.Take(_subject);
 #if PLANTED

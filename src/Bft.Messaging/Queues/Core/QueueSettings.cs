@@ -38,5 +38,8 @@ internal sealed record QueueSettings(int MaxAckPending, int MaxDeliver, long? Ac
     /// <inheritdoc cref="ConsumeOptions.Subjects"/>
     public IReadOnlyList<string>? Subjects { get; init; }
 
+    /// <inheritdoc cref="ConsumeOptions.AllowGaps"/>
+    public bool AllowsGaps { get; init; }
+
     public long ShareBytes => CacheBytesMax / 3;
 }
