@@ -41,7 +41,7 @@ internal sealed record GroupPlan
         };
         Settings = HasSmallBounds ? settings with { OpenMax = random.Next(2, 30), DelayedMax = random.Next(1, 10) } : settings;
         HasHostileSender = HasSmallBounds && OneIn(2);
-        StopsAtGaps = filters.Next(3) == 0;
+        StopsAtGaps = filters.Next(3) == 1;
 
         bool OneIn(int runs) => random.Next(runs) == 0;
     }
