@@ -12,11 +12,14 @@ namespace Bft.Cli.Tests.Secrets;
 internal sealed class CommandRoutes(TestCluster cluster, SecretBook book)
 {
     /// <summary>Reads with a copy of cluster.yaml that allows everything, so that only the witnesses can refuse.</summary>
-    public async Task ReadAsync(string client, string keyFile, IEnumerable<string> topics)
+    public async Task ReadAsync(string client, string keyFile, string[] topics)
     {
         string witnesses = Regex.Match(await File.ReadAllTextAsync(cluster.Yaml), "(?s)^.*?(?=\norganisations:)").Value;
         await using BftClient named = BftClient.Connect(cluster.Yaml, keyFile);
-        string open = $"{witnesses}\nclients: [{{name: me, key: '{named.Identity}'}}]\ntopics: {{'*': {{read: [me]}}}}\n";
+
+        // Only an entry with the topic's own name wins over the directory, by which the client would refuse itself.
+        string entries = string.Join(", ", topics.Select(topic => $"'{topic}': {{read: [me]}}"));
+        string open = $"{witnesses}\nclients: [{{name: me, key: '{named.Identity}'}}]\ntopics: {{{entries}}}\n";
         await using BftClient reader = BftClient.Connect(new BftClientOptions { Cluster = ClusterFile.Parse(open, "open"), KeyFile = keyFile });
         await Task.WhenAll(topics.Select(async topic =>
         {
