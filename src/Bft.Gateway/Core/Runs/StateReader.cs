@@ -82,14 +82,25 @@ internal sealed class StateReader(BftClient client, Topic topic)
     }
 
     /// <summary>Reads ever further back from the topic's end until it has the newest snapshot, so that a start reads little.</summary>
+    /// <remarks>The newest run's stream comes first, because its snapshot makes those in all older streams needless.</remarks>
     private async Task<Reading> ReadBackAsync(CancellationToken cancellationToken)
     {
         Reading reading = new(await FindEndAsync(cancellationToken));
         HashSet<StreamId> unfinished = [.. reading.End.Positions.Keys];
-        for (ulong depth = 1; unfinished.Count > 0; depth *= DepthFactor)
+        Dictionary<StreamId, ulong> depths = []; // bound: the topic's streams
+        Dictionary<StreamId, StateRecord> firsts = []; // the earliest record with values that was read; bound: the same
+        while (unfinished.Count > 0)
         {
-            Cursor start = Before(reading.End, stream => unfinished.Contains(stream) ? depth : 0);
-            Dictionary<StreamId, StateRecord> firsts = [];
+            RunId[] runs = [.. unfinished.Where(firsts.ContainsKey).Select(stream => firsts[stream].Run)];
+            RunId newest = runs.Aggregate(default(RunId), (left, right) => left > right ? left : right);
+            HashSet<StreamId> chosen = [.. unfinished.Where(stream => !(firsts.GetValueOrDefault(stream)?.Run < newest))];
+            foreach (StreamId stream in chosen)
+            {
+                depths[stream] = Math.Max(1, depths.GetValueOrDefault(stream) * DepthFactor);
+                firsts.Remove(stream);
+            }
+
+            Cursor start = Before(reading.End, stream => chosen.Contains(stream) ? depths[stream] : 0);
             await foreach (TopicEvent next in ReadAsync(start, reading.End, cancellationToken))
             {
                 reading.HasGap |= next.Gaps.Count > 0;
@@ -109,7 +120,7 @@ internal sealed class StateReader(BftClient client, Topic topic)
                 }
             }
 
-            unfinished.RemoveWhere(stream => start.PositionOf(stream).Next.Value == 0
+            unfinished.RemoveWhere(stream => (chosen.Contains(stream) && start.PositionOf(stream).Next.Value == 0)
                 || (firsts.TryGetValue(stream, out StateRecord? first) && reading.History.BeginsAfter(first)));
         }
 
