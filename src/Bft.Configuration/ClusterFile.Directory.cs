@@ -48,6 +48,10 @@ public sealed partial class ClusterFile
     /// <summary>Returns the id of a topic's order, or null if the topic is not ordered.</summary>
     public Digest? OrderOf(Topic topic) => Directory.OrderOf(topic.Name)?.OrderId;
 
+    /// <summary>X1, B2: returns the lowest counter of a topic that neither a closing nor a restore has closed.</summary>
+    internal ulong FirstOpenCounter(Topic topic) =>
+        Math.Max(Committee.EraStart, Directory.ClosedUpTo(topic) is > 0 and var closed ? closed + 1 : 0);
+
     /// <summary>A1: returns a promise even before its confirmation.</summary>
     internal AppendOnlyPromise? EnforcedPromiseOf(Topic topic) =>
         Directory.Promises.Made.TryGetValue(topic, out AppendOnlyPromise? promise) && !Overrules(topic, promise) ? promise : null;

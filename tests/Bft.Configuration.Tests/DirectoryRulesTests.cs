@@ -546,7 +546,7 @@ public sealed class DirectoryRulesTests
     {
         Raw(Second, 1234, new TopicPurge("acme/a"));
 
-        Assert.Equal([new DirectoryRecord(new TopicPurge("acme/a"), 1234)], Change(edit => edit.Adopt()).AdoptedCounters);
+        Assert.Equal([new DirectoryRecord(new TopicPurge("acme/a"), 1234)], Change(edit => edit.Adopt()).AdoptedPurges);
     }
 
     private static DirectoryClient Client(string name, int key) => DirectoryClient.Sign(name, Keys[key], null);

@@ -13,12 +13,14 @@ namespace Bft.Sim;
 internal sealed class Proofs : Checker
 {
     private const long Second = 1_000_000_000;
+    private const ulong Unconfirmed = (1UL << 62) - 1;
 
     private readonly Dictionary<(StreamId Stream, int Witness), ulong> _endsAtBegin = [];
     private readonly Dictionary<StreamId, ulong> _floors = [];
     private readonly List<(SeenRecord Record, long CompleteAt)> _promises = [];
     private readonly List<(int Witness, long At)> _starts = [];
     private Topic _topic;
+    private bool _hasLostMemory;
 
     public override string Name => "proofs";
 
@@ -33,6 +35,7 @@ internal sealed class Proofs : Checker
         if (Facts.Plan.HasProofs)
         {
             History.OnRecord(record);
+            _hasLostMemory |= record is LostMemoryRecord;
         }
     }
 
@@ -44,8 +47,20 @@ internal sealed class Proofs : Checker
         }
     }
 
-    public override void OnChangeComplete(int admin, Slot change) =>
-        _promises.AddRange(Published.Where(record => record.Slot == change).Select(record => (record, Facts.Now)));
+    public override void OnChangeComplete(int admin, Slot change)
+    {
+        foreach (SeenRecord promise in Published.Where(record => record.Slot == change))
+        {
+            _promises.Add((promise, Facts.Now));
+
+            // A2: only the owner's own closings, and the word of f + 1 witnesses after a loss of data, leave streams out.
+            ulong open = Facts.Changes.HighestClosingOf(promise.Name) + 1;
+            if (promise.Version != Unconfirmed && promise.Version > open && !_hasLostMemory)
+            {
+                Fail($"The promise of '{promise.Name}' begins at {promise.Version}, although no stream from {open} on is closed (A2).");
+            }
+        }
+    }
 
     public override void OnReplayed(int witness, ulong mark, bool isDiskLost) => _starts.Add((witness, Facts.Now));
 

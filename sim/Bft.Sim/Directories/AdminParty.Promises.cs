@@ -48,6 +48,11 @@ internal sealed partial class AdminParty
     private async Task<DirectoryChange> PreparePurgeAsync(DirectoryEdit edit)
     {
         DirectoryRecord purge = new(new TopicPurge(edit.Promises[0].Name), (ulong)(ClockMs + NextLot().Of([0, 3000])));
+        if (_story.ClosesStreams)
+        {
+            await PublishAsync([new DirectoryChange("a", ClockMs, [purge with { Entry = new TopicClosing(purge.Entry.Name) }])]).ConfigureAwait(false);
+        }
+
         return new DirectoryChange("a", ClockMs, [purge]) { Consent = await ConsentAsync(edit, [purge]).ConfigureAwait(false) };
     }
 }

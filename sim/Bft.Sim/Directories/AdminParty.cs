@@ -102,7 +102,7 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
             new DirectoryFrame(default, new DirectoryQuestion([], []) { Purges = purges }.Encode()),
             reply => reply.Answer.Consent is { } signature && PurgeConsent.IsGiven(
                 _known, PurgeConsent.Statement(_known, Key, "a", purges), reply.Witness, signature, Cluster.Scheme),
-            Cluster.Plan.HasProofs ? SteadyMs + LeaseTimeoutMs : long.MaxValue).ConfigureAwait(false);
+            Cluster.Plan.HasProofs || !_story.ClosesStreams ? SteadyMs + LeaseTimeoutMs : long.MaxValue).ConfigureAwait(false);
         return replies.Length < _known.Size.Quorum
             ? throw new DirectoryException("Too few witnesses consent to the purge.")
             : new PurgeConsent(_known.Epoch, [.. replies.Select(reply => (reply.Witness, reply.Answer.Consent!.Value))]);
@@ -197,7 +197,7 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
 
         _left--;
         _ticket = (ulong)((ClockMs << 8) + Id);
-        _story = new CommandStory(Id, Cluster.Now, ClosesStreams: edit.AdoptedCounters.Length == 0 && lot.Below(3) > 0);
+        _story = new CommandStory(Id, Cluster.Now, ClosesStreams: lot.Below(6) > 0);
         _command = RunAsync(edit);
     }
 

@@ -56,7 +56,8 @@ internal sealed class DirectoryLiar(SimulatedCluster cluster, WitnessParty witne
     public DirectoryFrame Answer(DirectoryQuestion question)
     {
         Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Directory, witness.Id);
-        ulong[] counters = [.. question.Topics.Select(_ => FalseCounter(ref lot))];
+        int asked = question.Topics.Count + question.Purges.Count(record => record.Entry is TopicPromise);
+        ulong[] counters = [.. Enumerable.Range(0, asked).Select(_ => FalseCounter(ref lot))];
         DirectoryAnswer answer = new(true, counters, new Ownership(cluster.Directory!.Organisations));
         return new(default, (answer with { Consent = default(Signature) }).Encode());
     }

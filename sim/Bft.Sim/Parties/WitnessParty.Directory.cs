@@ -119,7 +119,7 @@ internal partial class WitnessParty
             if (File.Directory.ManagedBy(connection.Client.Key) is not null)
             {
                 ulong? term = _lease.Take(request.Step, request.Ticket, SteadyMs);
-                DirectoryFrame answer = _keeper.Answer(question, connection.Client.Key, consent: null);
+                DirectoryFrame answer = _keeper.Answer(question, connection.Client.Key, Role);
                 Send(connection, answer with { Term = term ?? 0, MustWait = term is null });
             }
         }

@@ -81,11 +81,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         // X1: the rights are gone by now, so no stream can begin after the counters are chosen.
         await PurgeAsync(isFirst: false).ConfigureAwait(false);
         await PublishAsync(removing).ConfigureAwait(false);
-        foreach (IGrouping<EntryKind, DirectoryRecord> kind in _edit.AdoptedCounters.GroupBy(one => one.Entry.Id.Kind))
-        {
-            await PublishAsync([.. kind]).ConfigureAwait(false);
-        }
-
+        await CloseAndPurgeAsync(_edit.AdoptedPurges).ConfigureAwait(false);
         await PublishAsync(_edit.Confirmed is { } confirmation ? [confirmation] : []).ConfigureAwait(false);
         _pending ??= await ConfirmAsync([], []).ConfigureAwait(false);
         foreach (TopicPromise promise in _edit.Promises)
@@ -118,27 +114,33 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         if (!(host.Settings.PromiseOf(topic)?.Seconds >= wanted.Promise.Seconds))
         {
             await PublishAsync([await consents.CollectAsync(wanted).ConfigureAwait(false)]).ConfigureAwait(false);
-            TopicPromise fromStart = wanted with { Promise = wanted.Promise with { FirstCounter = 0 } };
-            await PublishAsync([await consents.CollectAsync(fromStart).ConfigureAwait(false)]).ConfigureAwait(false);
+            TopicPromise fromOpen = wanted with { Promise = wanted.Promise with { FirstCounter = host.Settings.FirstOpenCounter(topic) } };
+            await PublishAsync([await consents.CollectAsync(fromOpen).ConfigureAwait(false)]).ConfigureAwait(false);
         }
 
-        // A publisher with a journal would stay in its stream for ever, and so outside the promise.
+        // Only consents of 0.4.0 and lost disks put the counter above the closing.
+        ulong open = host.Settings.FirstOpenCounter(topic);
         ulong first = host.Settings.PromiseOf(topic)?.FirstCounter ?? 0;
-        if (first > host.Settings.Committee.CounterAt(host.ClockMs + ClosingAheadMaxMs))
+        if (first > open && first > host.Settings.Committee.CounterAt(host.ClockMs + ClosingAheadMaxMs))
         {
             DateTimeOffset start = DateTimeOffset.FromUnixTimeMilliseconds(Incarnation.TimeOf(first));
             string time = FormattableString.Invariant($"{start:yyyy-MM-dd HH:mm:ss} UTC");
             _edit.Note($"Proofs call only the streams of '{topic}' append-only that begin after {time}, because a purge may have been "
                 + "prepared for earlier ones. Run this command again then, to move the publishers to new streams.");
+            return;
         }
-        else if (first > host.Settings.Directory.ClosedUpTo(topic) + 1)
+
+        // A publisher with a journal would stay in its stream for ever, and so outside the promise.
+        if (first > open)
         {
             await PublishAsync([new DirectoryRecord(new TopicClosing(wanted.Name), first - 1)]).ConfigureAwait(false);
-            if (await host.FindAsync(_edit, [new PurgeRequest(wanted.Name, _ => true)]).ConfigureAwait(false) is not [])
-            {
-                _edit.Note($"Proofs may not call the earlier messages of '{topic}' append-only, because a purge could have been "
-                    + "prepared for them.");
-            }
+        }
+
+        ulong purged = host.Settings.Directory.PurgeOf(topic)?.Record.Version ?? 0;
+        if (first > purged + 1 && await host.FindAsync(_edit, [new PurgeRequest(wanted.Name, _ => true)]).ConfigureAwait(false) is not [])
+        {
+            _edit.Note($"Proofs may not call the earlier messages of '{topic}' append-only, because a purge could have been "
+                + "prepared for them.");
         }
     }
 
@@ -189,9 +191,6 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
     private async Task CloseAndPurgeAsync(DirectoryRecord[] purges)
     {
         DirectoryRecord[] closings = [.. purges.Select(purge => purge with { Entry = new TopicClosing(purge.Entry.Name) })];
-#if PLANTED
-        closings = Crypto.Planted.Is("failed-purge-strikes-later") ? [] : closings;
-#endif
         await PublishAsync(closings).ConfigureAwait(false);
         await PublishAsync(purges).ConfigureAwait(false);
     }

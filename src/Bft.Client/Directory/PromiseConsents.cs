@@ -30,9 +30,13 @@ internal sealed class PromiseConsents(IAdminHost host, DirectoryEdit edit)
                 claims.TryAdd(witness, answer.Counters is [var lowest] && lowest <= counterMax ? lowest : 0);
             }
 
+            // A liar and a slow witness must not leave earlier messages out of the promise for ever.
             ulong tried = wanted.Promise.FirstCounter;
-            ulong next = claims.Values.Where(claim => claim > tried).DefaultIfEmpty(tried).Min();
-            wanted = wanted with { Promise = wanted.Promise with { FirstCounter = next } };
+            if (claims.Values.Count(claim => claim > tried) >= host.Settings.Committee.Size.OneCorrect)
+            {
+                ulong next = claims.Values.Where(claim => claim > tried).Min();
+                wanted = wanted with { Promise = wanted.Promise with { FirstCounter = next } };
+            }
         }
 
         throw new DirectoryException(

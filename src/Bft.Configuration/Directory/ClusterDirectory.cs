@@ -120,7 +120,7 @@ public sealed class ClusterDirectory
 
     /// <summary>D2: returns the entries of an organisation that wait for a present admin's decision.</summary>
     internal IEnumerable<DirectoryEntry> ClosedIn(string organisation) => Void.Newest.Keys.Where(id => OwnerOf(id) == organisation)
-        .Select(ClosedAs).OfType<DirectoryEntry>().Where(entry => entry is not (Removal or Confirmation or TopicConsumers { Consumers: [] }))
+        .Select(ClosedAs).OfType<DirectoryEntry>().Where(entry => entry is not (Removal or CounterEntry or TopicConsumers { Consumers: [] }))
         .OrderBy(entry => entry.Id.Kind).ThenBy(entry => entry.Name, StringComparer.Ordinal);
 
     /// <summary>U1: tells whether the record that names an entry's consumers is void.</summary>
@@ -164,11 +164,7 @@ public sealed class ClusterDirectory
     }
 
     /// <summary>B8: returns the number of restores that an organisation has confirmed. That outlives the admin's key.</summary>
-    internal ulong ConfirmedBy(string organisation)
-    {
-        EntryId id = new(EntryKind.Confirmation, organisation);
-        return Math.Max(Void.VersionOf(id), EntriesOf(organisation)?.Records.GetValueOrDefault(id).Record?.Version ?? 0);
-    }
+    internal ulong ConfirmedBy(string organisation) => HighestVersionOf(new EntryId(EntryKind.Confirmation, organisation), organisation);
 
     /// <summary>O1: an order counts only beside its topic's own entry, so that <c>topicsMax</c> bounds the orders too.</summary>
     /// <remarks>An append-only topic has only the order that its promise names.</remarks>
@@ -185,14 +181,16 @@ public sealed class ClusterDirectory
         EntriesOf(OwnerOf(topic)?.Name) is { } entries
         && entries.Records.TryGetValue(new(EntryKind.Purge, topic.Name), out SignedRecord found) ? found : null;
 
-    /// <summary>X1: returns the counter up to which a topic's streams are closed, or 0.</summary>
-    internal ulong ClosedUpTo(Topic topic) =>
-#if PLANTED
-        Planted.Is("closed-stream-acked") ? 0 :
-#endif
-        EntriesOf(OwnerOf(topic)?.Name)?.Records.GetValueOrDefault(new(EntryKind.Closing, topic.Name)).Record?.Version ?? 0;
+    /// <summary>X1: returns the counter up to which a topic's streams are closed, or 0. A closing outlives its admin's key.</summary>
+    internal ulong ClosedUpTo(Topic topic) => ClosedUpTo(topic.Name);
+
+    /// <inheritdoc cref="ClosedUpTo(Topic)"/>
+    internal ulong ClosedUpTo(string topic) => HighestVersionOf(new EntryId(EntryKind.Closing, topic), Ownership.OwnerOf(topic)?.Name);
 
     internal bool IsClosed(StreamHeader stream) =>
+#if PLANTED
+        !Planted.Is("closed-stream-acked") &&
+#endif
         ClosedUpTo(stream.Topic) is > 0 and var counter && stream.Incarnation.Counter <= counter;
 
     /// <summary>Tells whether an admin has ever set an entry that covers a topic or pattern.</summary>
@@ -213,6 +211,9 @@ public sealed class ClusterDirectory
         : entry is DirectoryClient client && ClaimOf(client.Key) is { Name: null }
             ? read with { Problem = "The key has signed for several names." }
         : read;
+
+    private ulong HighestVersionOf(EntryId id, string? owner) =>
+        Math.Max(Void.VersionOf(id), EntriesOf(owner)?.Records.GetValueOrDefault(id).Record?.Version ?? 0);
 
     private string? OwnerOf(EntryId id) => id.Kind switch
     {

@@ -67,8 +67,8 @@ public sealed partial class DirectoryEdit
     /// <summary>These are purged even if no listing shows them, because their first batch may be on its way.</summary>
     internal List<Topic> NamedPurges { get; } = [];
 
-    /// <summary>Closings and purges, which delete nothing more. They tell clients which of their state is of no use.</summary>
-    internal DirectoryRecord[] AdoptedCounters { get; private set; } = [];
+    /// <summary>Purges that delete nothing more. They tell clients which of their state is of no use.</summary>
+    internal DirectoryRecord[] AdoptedPurges { get; private set; } = [];
 
     /// <summary>B8: the record that ends the organisation's wait. It is published last.</summary>
     internal DirectoryRecord? Confirmed { get; private set; }
@@ -298,8 +298,8 @@ public sealed partial class DirectoryEdit
     /// </summary>
     public void Adopt()
     {
-        AdoptedCounters = [.. _before.Records.Values.Where(one => one.Admin != Admin && one.Record.Entry is TopicClosing or TopicPurge)
-            .Where(one => one.Record.Entry is TopicClosing || !Cluster.Directory.Promises.Made.ContainsKey(new Topic(one.Record.Entry.Name)))
+        AdoptedPurges = [.. _before.Records.Values.Where(one => one.Admin != Admin && one.Record.Entry is TopicPurge)
+            .Where(one => !Cluster.Directory.Promises.Made.ContainsKey(new Topic(one.Record.Entry.Name)))
             .Select(one => one.Record)];
         foreach ((EntryId id, SignedRecord signed) in _before.Records.Where(
             pair => pair.Value.Admin != Admin && pair.Value.Record.Entry is not CounterEntry))

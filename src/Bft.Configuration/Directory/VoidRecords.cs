@@ -25,7 +25,8 @@ internal sealed record VoidRecords(
 
     /// <summary>Tells whether records of this kind have an effect when they are void.</summary>
     public static bool Keeps(EntryKind kind) => kind
-        is EntryKind.Client or EntryKind.Topic or EntryKind.Group or EntryKind.Consumers or EntryKind.Order or EntryKind.Confirmation;
+        is EntryKind.Client or EntryKind.Topic or EntryKind.Group or EntryKind.Consumers or EntryKind.Order or EntryKind.Closing
+        or EntryKind.Confirmation;
 
     /// <summary>Returns the note that stands for some void records of an organisation.</summary>
     public static AdminPart NoteOf(string organisation, IEnumerable<DirectoryRecord> records, IEnumerable<Slot> tips) =>
@@ -48,7 +49,8 @@ internal sealed record VoidRecords(
         foreach (DirectoryRecord record in note.Records)
         {
 #if PLANTED
-            if (Crypto.Planted.Is("void-record-opens-topic") && record.Entry is DirectoryTopic)
+            if ((Crypto.Planted.Is("void-record-opens-topic") && record.Entry is DirectoryTopic)
+                || (Crypto.Planted.Is("closing-ends-with-its-admin") && record.Entry is TopicClosing))
             {
                 continue;
             }

@@ -239,7 +239,6 @@ internal sealed class WitnessDriver
     {
         Directory?.OnTick(nowMs);
         _served?.Update();
-        Directory?.OnRole(_role);
         Purge();
         _role.OnTick(nowMs, _effects);
         if (_heldAcks.OnTick())

@@ -2,67 +2,55 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Roles;
+using Bft.Storage;
 
 namespace Bft.Node;
 
-/// <summary>X1, A1, A2: signs purges and promises, and remembers how far the purges reach that may have been signed.</summary>
+/// <summary>X1, A1, A2: signs purges and promises so that no purge can ever cover a confirmed promise.</summary>
 /// <remarks>
-/// An admin can ask about any number of topics, so the counters are kept for the patterns of cluster.yaml. Nobody knows what an
-/// earlier release or committee has signed, so that counts as reaching as far as it could, in all topics.
+/// A purge gets consent only up to its topic's closing, and a promise only above it. Closings never end, and a take-over
+/// hands them on (E13), so a member need not remember what it has signed.
 /// </remarks>
 /// <param name="cluster">Returns the witness's present settings.</param>
-/// <param name="record">Appends a note to the journal. An answer leaves only when that is durable.</param>
-internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> record)
+/// <param name="store">Has the purges that were made.</param>
+internal sealed class Consents(Func<ClusterFile> cluster, BatchStore store)
 {
-    private const string AllTopics = "*";
+    /// <summary>How far the purges reach that 0.4.0 has signed without a closing, for each pattern of cluster.yaml.</summary>
+    private AdminPart? _recorded;
 
-    /// <summary>Counters are rounded up to this, so that questions cannot fill the journal.</summary>
-    private const ulong StepMs = 1000;
+    public IEnumerable<AdminPart> Save() => _recorded is null ? [] : [_recorded];
 
-    private readonly SortedDictionary<string, ulong> _reach = new(StringComparer.Ordinal); // bound: the patterns ever listed
-    private Epoch? _epoch; // in which all consents are known
-
-    public IEnumerable<AdminPart> Save() => _epoch is null ? [] : [Note()];
-
-    public void Restore(AdminPart note)
-    {
-        _epoch = new Epoch((uint)note.Bytes);
-        foreach (DirectoryRecord purge in note.Records)
-        {
-            _reach[purge.Entry.Name] = purge.Version;
-        }
-    }
-
-    public void OnNewJournal()
-    {
-        _epoch = Epoch.Zero;
-        Record();
-    }
-
-    public void OnTick(WitnessRole role, ulong counterNow)
-    {
-        if (!role.IsMember || !role.HasTakenOver)
-        {
-            return;
-        }
-
-        bool hasRisen = Raise(AllTopics, role.LostMemory?.Until ?? 0);
-        if (_epoch != role.Committee.Epoch)
-        {
-            _epoch = role.Committee.Epoch;
-            Raise(AllTopics, counterNow + DirectoryKeeper.PurgeAheadMaxMs);
-            hasRisen = true;
-        }
-
-        if (hasRisen)
-        {
-            Record();
-        }
-    }
+    /// <summary>Each note repeats the earlier ones.</summary>
+    public void Restore(AdminPart note) => _recorded = note;
 
     /// <summary>Returns the lowest counter that no purge with this witness's consent covers.</summary>
-    public ulong FirstSafeCounter(string topic) =>
-        _reach.Where(one => TopicPatterns.Covers(one.Key, OwnedNameOf(topic))).Select(one => one.Value + 1).DefaultIfEmpty().Max();
+    public ulong FirstSafeCounter(string name, WitnessRole role)
+    {
+        if (Topic.WhyIllegal(name) is not null)
+        {
+            return 0;
+        }
+
+        Topic topic = new(name);
+        ulong reach = Math.Max(cluster().FirstOpenCounter(topic), Above(store.PurgedUpTo(topic)));
+#if PLANTED
+        reach = Planted.Is("promise-forgets-consent") ? 0
+            : Planted.Is("rival-spoils-promise") ? store.TopicNames.Select(cluster().FirstOpenCounter).Append(reach).Max()
+            : reach;
+#endif
+
+        // W9: a lost disk may have held a closing that the peers have yet to hand back.
+        reach = Math.Max(reach, Above(role.LostMemory?.Until ?? 0));
+        foreach (DirectoryRecord purge in _recorded?.Records ?? [])
+        {
+            if (TopicPatterns.Covers(purge.Entry.Name, OwnedNameOf(name)))
+            {
+                reach = Math.Max(reach, Above(purge.Version));
+            }
+        }
+
+        return reach;
+    }
 
     /// <summary>Tells whether a topic may not be purged, which holds even if cluster.yaml overrules its retention. Any thread may call it.</summary>
     public bool IsPromised(string topic) =>
@@ -70,6 +58,13 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
         !Planted.Is("promised-topic-purged") &&
 #endif
         Topic.WhyIllegal(topic) is null && cluster().Directory.Promises.Made.ContainsKey(new Topic(topic));
+
+    /// <summary>Tells whether all streams that a purge covers are closed. Any thread may call it.</summary>
+    public bool IsClosed(DirectoryRecord purge) =>
+#if PLANTED
+        Planted.Is("failed-purge-strikes-later") ||
+#endif
+        purge.Version <= cluster().Directory.ClosedUpTo(purge.Entry.Name);
 
     /// <summary>Returns null if this witness does not allow the records.</summary>
     public Signature? Sign(IReadOnlyList<DirectoryRecord> records, PublicKey admin, WitnessRole role, ulong counterNow)
@@ -80,68 +75,28 @@ internal sealed class Consents(Func<ClusterFile> cluster, Action<AdminPart> reco
             return null;
         }
 
-        OnTick(role, counterNow);
         Organisation owner = ownership.ManagedBy(admin)!;
-        if (!records.All(one => Allows(owner, one, counterNow + DirectoryKeeper.PurgeAheadMaxMs))
-            || role.SignConsent(PurgeConsent.Statement(role.Committee, admin, owner.Name, records)) is not { } signature)
-        {
-            return null;
-        }
-
-        bool hasRisen = false;
-        foreach (DirectoryRecord purge in records.Where(one => one.Entry is TopicPurge && !BuiltInTopics.Includes(one.Entry.Name)))
-        {
-            string name = OwnedNameOf(purge.Entry.Name);
-            hasRisen |= Raise(owner.Topics.FirstOrDefault(pattern => TopicPatterns.Covers(pattern, name), AllTopics), purge.Version);
-        }
-
-#if PLANTED
-        if (Planted.Is("promise-forgets-consent"))
-        {
-            _reach.Clear();
-            hasRisen = true;
-        }
-#endif
-        if (hasRisen)
-        {
-            Record();
-        }
-
-        return signature;
+        return records.All(one => Allows(owner, one, role, counterNow + DirectoryKeeper.PurgeAheadMaxMs))
+            ? role.SignConsent(PurgeConsent.Statement(role.Committee, admin, owner.Name, records))
+            : null;
     }
+
+    /// <summary>The counter 0 stands for no purge.</summary>
+    private static ulong Above(ulong counter) => counter == 0 ? 0 : counter + 1;
 
     /// <summary>An order's records belong to the pattern of the topic that they order.</summary>
     private static string OwnedNameOf(string topic) => BuiltInTopics.OrderedBy(topic) is { } ordered ? OwnedNameOf(ordered) : topic;
 
-    private bool Allows(Organisation owner, DirectoryRecord wanted, ulong counterMax)
+    private bool Allows(Organisation owner, DirectoryRecord wanted, WitnessRole role, ulong counterMax)
     {
         AppendOnlyPromise? made = cluster().EnforcedPromiseOf(new Topic(wanted.Entry.Name));
         return wanted.Entry switch
         {
             TopicPromise promise when cluster().Directory.Promises.HasOtherOrderThan(promise) => false,
             TopicPromise { Promise.IsConfirmed: false } promise => cluster().WhyNoPromise(owner, promise) is null,
-            TopicPromise promise => made?.Seconds >= promise.Promise.Seconds && wanted.Version >= FirstSafeCounter(promise.Name)
+            TopicPromise promise => made?.Seconds >= promise.Promise.Seconds && wanted.Version >= FirstSafeCounter(promise.Name, role)
                 && wanted.Version <= counterMax + DirectoryKeeper.PurgeAheadMaxMs,
-            _ => !IsPromised(wanted.Entry.Name) && wanted.Version <= counterMax,
+            _ => !IsPromised(wanted.Entry.Name) && IsClosed(wanted) && wanted.Version <= counterMax,
         };
     }
-
-    private bool Raise(string pattern, ulong counter)
-    {
-        if (counter <= _reach.GetValueOrDefault(pattern))
-        {
-            return false;
-        }
-
-        _reach[pattern] = counter - (counter % StepMs) + StepMs - 1;
-        return true;
-    }
-
-    private void Record() => record(Note());
-
-    private AdminPart Note() => AdminPart.OfNote(AdminPart.ConsentNote) with
-    {
-        Bytes = _epoch!.Value.Value,
-        Records = [.. _reach.Select(one => new DirectoryRecord(new TopicPurge(one.Key), one.Value))],
-    };
 }

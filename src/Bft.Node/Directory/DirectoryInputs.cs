@@ -13,16 +13,11 @@ namespace Bft.Node;
 internal sealed class DirectoryInput(
     DirectoryKeeper keeper, DirectoryQuestion question, PublicKey asker, Action<DirectoryFrame> reply) : CoreInput
 {
-    private Signature? _consent;
+    private DirectoryFrame? _answer;
 
-    public override void Apply(WitnessRole role, WitnessEffects effects) =>
-        _consent = keeper.Consent(question.Purges, asker, role);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => _answer = keeper.Answer(question, asker, role);
 
-    public override Action Answer(BatchStore store)
-    {
-        DirectoryFrame answer = keeper.Answer(question, asker, _consent);
-        return () => reply(answer);
-    }
+    public override Action Answer(BatchStore store) => () => reply(_answer!);
 }
 
 /// <summary>X3: a peer says how far it has purged a topic.</summary>

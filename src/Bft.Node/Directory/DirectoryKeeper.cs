@@ -65,7 +65,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         Action<ClusterDirectory> apply, ILogger log)
     {
         (_journal, _store, _cluster, _apply, _log) = (journal, store, cluster, apply, log);
-        _consents = new Consents(cluster, note => Record([note]));
+        _consents = new Consents(cluster, store);
         Promised = new PromisedShares(store, cluster);
         Held = new HeldMessages(journal, store, cluster);
         _orders = new PurgeOrders(store, scheme);
@@ -155,14 +155,19 @@ internal sealed class DirectoryKeeper : IDirectoryView
             return new Refusal(batch.Reference.Slot, RefusalReason.NotAllowed, Text: foreign);
         }
 
-        return WhyOverLimit(statement, change) is { } why ? new Refusal(batch.Reference.Slot, RefusalReason.OverLimit, Text: why) : null;
+        if (WhyOverLimit(statement, change) is { } why)
+        {
+            return new Refusal(batch.Reference.Slot, RefusalReason.OverLimit, Text: why);
+        }
+
+        // A2: an earlier release may have given the consent. The refusal is not final, because this witness may only lag.
+        return change?.Consent is not null && !change.Purges.All(_consents.IsClosed)
+            ? new Refusal(batch.Reference.Slot, RefusalReason.OutOfWindow, Text: "the streams of the purge are not closed yet")
+            : null;
     }
 
-    /// <summary>X1: signs an admin's purges or promises, or returns null if this witness does not allow them.</summary>
-    public Signature? Consent(IReadOnlyList<DirectoryRecord> purges, PublicKey admin, WitnessRole role) =>
-        _consents.Sign(purges, admin, role, CounterNow);
-
-    public DirectoryFrame Answer(DirectoryQuestion question, PublicKey asker, Signature? consent)
+    /// <summary>D6, X1: the answer has this witness's consent, if it allows the purges or promises of the question.</summary>
+    public DirectoryFrame Answer(DirectoryQuestion question, PublicKey asker, WitnessRole role)
     {
         ClusterFile cluster = _cluster();
         ulong CounterOf(Topic topic) =>
@@ -173,7 +178,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
 #if PLANTED
         hasApplied |= Planted.Is("directory-confirmed-early");
 #endif
-        IEnumerable<ulong> safe = question.Purges.Where(one => one.Entry is TopicPromise).Select(one => _consents.FirstSafeCounter(one.Entry.Name));
+        IEnumerable<ulong> safe = question.Purges.Where(one => one.Entry is TopicPromise)
+            .Select(one => _consents.FirstSafeCounter(one.Entry.Name, role));
+        Signature? consent = _consents.Sign(question.Purges, asker, role, CounterNow);
         DirectoryAnswer answer = new(hasApplied, [.. question.Topics.Select(CounterOf), .. safe], cluster.Directory.Ownership);
         return new DirectoryFrame(cluster.Directory.Digest, (answer with { Consent = consent }).Encode());
     }
@@ -185,10 +192,6 @@ internal sealed class DirectoryKeeper : IDirectoryView
         Shares?.Holds = _holds;
         Use(_cluster().Ownership);
         Promised.Measure();
-        if (_journal.IsNew && Organisations > 0)
-        {
-            _consents.OnNewJournal();
-        }
     }
 
     public void OnStored(StreamHeader header)
@@ -239,15 +242,6 @@ internal sealed class DirectoryKeeper : IDirectoryView
         if (busy > 0 && WorkPerTick > 0)
         {
             TakeTurns(Math.Max(1, WorkPerTick / busy));
-        }
-    }
-
-    /// <summary>A2: notes a take-over or a loss of data, before which any purge may have been signed.</summary>
-    public void OnRole(WitnessRole role)
-    {
-        if (Organisations > 0)
-        {
-            _consents.OnTick(role, CounterNow);
         }
     }
 

@@ -128,6 +128,14 @@ public abstract class DirectoryCluster : IAsyncLifetime, IDisposable
             client, new DirectoryChange(organisation, 0, [.. entries.Select(entry => new DirectoryRecord(entry, version))]));
     }
 
+    /// <summary>Closes a topic of acme without purging it, and waits until n − f witnesses have applied that.</summary>
+    protected async Task CloseAsync(string topic, ulong counter)
+    {
+        await PublishRawAsync(Acme, new DirectoryChange("acme", 0, [new(new TopicClosing(topic), counter)]));
+        await UntilAsync(async () => (await Acme.Directory.RefreshAsync(Token)).Directory.ClosedUpTo(topic) >= counter);
+        await ChangeAsync(_ => { });
+    }
+
     private protected async Task PublishRawAsync(BftClient client, DirectoryChange change)
     {
         await using Publisher publisher = await client.OpenPublisherAsync(ClusterDirectory.Topic, null, Token);

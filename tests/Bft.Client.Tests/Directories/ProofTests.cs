@@ -169,13 +169,15 @@ public sealed class ProofTests : DirectoryCluster
     public async Task A1_A2_a_promise_outlasts_a_hoarded_purge_a_shorter_entry_and_its_admin()
     {
         await Assert.ThrowsAsync<DirectoryException>(PromiseAsync);
-        DirectoryChange hoarded = await PreparePurgeAsync();
+        ulong closed = (ulong)DateTimeOffset.UtcNow.AddSeconds(50).ToUnixTimeMilliseconds();
+        await CloseAsync(Rates, closed);
+        DirectoryChange hoarded = await PreparePurgeAsync(closed);
         await GiveShareAsync("1GB");
         await PromiseAsync();
         await PublishAsync(Listed, Rates, "one", "two");
 
         await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.PurgeTopic("acme/*")));
-        await Assert.ThrowsAsync<TooFewAnswersException>(PreparePurgeAsync);
+        await Assert.ThrowsAsync<TooFewAnswersException>(() => PreparePurgeAsync(closed));
         await Assert.ThrowsAnyAsync<PublishRefusedException>(() => PublishRawAsync(Acme, hoarded));
         await PublishRawAsync(Acme, "acme", Brief(Rates), Brief("acme/other"));
         await PublishAsync(Listed, "acme/other", "deleted");
@@ -193,6 +195,44 @@ public sealed class ProofTests : DirectoryCluster
         Assert.True(promise.Covers(Assert.Single(export.Spans).Header.Incarnation));
 
         static DirectoryTopic Brief(string name) => new(name, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(1) };
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task A2_a_promise_covers_earlier_messages_whatever_was_purged_elsewhere()
+    {
+        await GiveShareAsync("1GB");
+        await PublishAsync(Listed, Rates, "earlier");
+        await PublishAsync(Listed, "acme/other", "purged");
+        await ChangeAsync(edit => edit.PurgeTopic("acme/other"));
+        await Globex.Directory.ChangeAsync(edit => edit.PurgeTopic("$bft/order/inbox/x@globex"), Token);
+
+        await PromiseAsync();
+
+        Assert.Equal(new AppendOnlyPromise(0, null), Acme.Cluster.PromiseOf(new Topic(Rates)));
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task A2_a_promise_begins_above_the_closing_of_a_former_admin()
+    {
+        await GiveShareAsync("1GB");
+        ulong closed = (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+        await CloseAsync(Rates, closed);
+        BftClient next = Connect();
+        await RestartAsync(text => text.Replace($"{Acme.Identity}", $"{next.Identity}", StringComparison.Ordinal));
+        next.Reload(ClusterFile.Load(Cluster.ClusterFilePath));
+
+        await next.Directory.ChangeAsync(
+            edit =>
+            {
+                edit.SetTopic(new DirectoryTopic(Rates, ["*"], ["*"]));
+                edit.MakeAppendOnly(Rates);
+            },
+            Token);
+
+        Assert.Equal(new AppendOnlyPromise(closed + 1, null), next.Cluster.PromiseOf(new Topic(Rates)));
+        Assert.Empty(next.Cluster.Directory.ClosedIn("acme").OfType<TopicClosing>());
     }
 
     [Fact]
@@ -234,10 +274,10 @@ public sealed class ProofTests : DirectoryCluster
         edit.MakeAppendOnly(Rates);
     });
 
-    private async Task<DirectoryChange> PreparePurgeAsync()
+    private async Task<DirectoryChange> PreparePurgeAsync(ulong counter)
     {
         DirectoryEdit edit = await Acme.Directory.EditAsync(Token);
-        List<DirectoryRecord> purges = [new(new TopicPurge(Rates), (ulong)DateTimeOffset.UtcNow.AddSeconds(50).ToUnixTimeMilliseconds())];
+        List<DirectoryRecord> purges = [new(new TopicPurge(Rates), counter)];
         return new DirectoryChange("acme", 0, purges) { Consent = await DirectoryCalls.CollectConsentAsync(Acme.Committees, edit, purges, Token) };
     }
 

@@ -24,7 +24,7 @@ public sealed class PurgeConsentTests : DirectoryCluster
             agreed with { Consent = consent with { Signatures = [.. consent.Signatures.Skip(1)] } },
             agreed with { Consent = consent with { Signatures = [.. consent.Signatures.Skip(1), consent.Signatures[1]] } },
             agreed with { Consent = consent with { Epoch = new Epoch(1) } },
-            agreed with { Records = [agreed.Records[0] with { Version = NowMs + 1 }] },
+            agreed with { Records = [agreed.Records[0] with { Version = agreed.Records[0].Version - 1 }] },
         ];
 
         foreach (DirectoryChange change in invalid)
@@ -42,7 +42,8 @@ public sealed class PurgeConsentTests : DirectoryCluster
     public async Task X1_witnesses_do_not_consent_to_another_organisation_or_to_a_distant_counter()
     {
         await Assert.ThrowsAsync<TooFewAnswersException>(() => AgreeAsync(Globex, NowMs));
-        await Assert.ThrowsAsync<TooFewAnswersException>(() => AgreeAsync(Acme, NowMs + (26 * 3_600_000)));
+        await Assert.ThrowsAsync<TooFewAnswersException>(() => AskAsync(Acme, NowMs + (26 * 3_600_000)));
+        await Assert.ThrowsAnyAsync<PublishRefusedException>(() => CloseAsync(Orders, NowMs + (26 * 3_600_000)));
     }
 
     [Fact]
@@ -76,7 +77,22 @@ public sealed class PurgeConsentTests : DirectoryCluster
             .Count(one => one.Status?.Streams.Any(stream => stream.Topic == new Topic(Orders)) != false);
     }
 
+    [Fact]
+    public async Task X1_witnesses_consent_only_up_to_the_closing_of_the_topic()
+    {
+        ulong closed = NowMs;
+        await AgreeAsync(Acme, closed);
+
+        await Assert.ThrowsAsync<TooFewAnswersException>(() => AskAsync(Acme, closed + 1));
+    }
+
     private async Task<DirectoryChange> AgreeAsync(BftClient admin, ulong counter)
+    {
+        await CloseAsync(Orders, counter);
+        return await AskAsync(admin, counter);
+    }
+
+    private async Task<DirectoryChange> AskAsync(BftClient admin, ulong counter)
     {
         DirectoryEdit edit = await admin.Directory.EditAsync(Token);
         List<DirectoryRecord> purges = [new(new TopicPurge(Orders), counter)];

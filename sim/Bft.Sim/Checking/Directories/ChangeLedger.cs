@@ -70,11 +70,14 @@ internal sealed class ChangeLedger(RunFacts facts)
     public bool IsClosedAt(int witness, StreamHeader stream) =>
         Rules.GetValueOrDefault(witness)?.ClosedUpTo(stream.Topic) >= stream.Incarnation.Counter;
 
-    /// <summary>X1: tells whether a certified change of the topic's owner closes a stream.</summary>
-    public bool IsClosed(StreamId stream) => Records.Exists(record =>
-        record.Kind == SeenRecord.Closing && facts.Sightings.AnyOf(stream) is { } seen && record.Name == seen.Topic.Name
-        && record.Version >= (ulong)(seen.Incarnation >> 64)
-        && IsCertified(record.Slot) && facts.Organisations.Any(owner => OwnRules.Counts(record, owner)));
+    /// <summary>X1: tells whether a certified change closes a stream.</summary>
+    public bool IsClosed(StreamId stream) =>
+        facts.Sightings.AnyOf(stream) is { } seen && HighestClosingOf(seen.Topic.Name) >= Math.Max(1, (ulong)(seen.Incarnation >> 64));
+
+    /// <summary>X1: returns the highest counter up to which a certified change has closed a topic, or 0.</summary>
+    public ulong HighestClosingOf(string topic) => Records
+        .Where(record => record.Kind == SeenRecord.Closing && record.Name == topic && IsCertified(record.Slot))
+        .Select(record => record.Version).DefaultIfEmpty().Max();
 
     public void Add(VerifiedBatch batch, byte[] message)
     {

@@ -5,7 +5,7 @@ namespace Bft.Sim;
 /// <summary>What one command of a correct admin has done.</summary>
 /// <param name="Admin">The admin.</param>
 /// <param name="BegunAt">When it began, in the run's own time.</param>
-/// <param name="ClosesStreams">False if the admin skips that step, which no witness can prevent.</param>
+/// <param name="ClosesStreams">False if the admin tries to purge without that step.</param>
 internal sealed record CommandStory(int Admin, long BegunAt, bool ClosesStreams)
 {
     public List<Slot> Published { get; } = [];

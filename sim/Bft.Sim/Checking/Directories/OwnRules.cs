@@ -23,12 +23,14 @@ internal sealed class OwnRules
 {
     private readonly List<SeenRecord> _entries = [];
     private readonly List<Organisation> _waiting = [];
+    private readonly List<SeenRecord> _closings;
     private readonly Slot[] _tips;
 
     public OwnRules(
         IReadOnlyList<Organisation> organisations, Slot[] tips, IReadOnlyList<SeenRecord> records, Slot[]? voidTips = null, int restores = 0)
     {
         (Organisations, _tips) = (organisations, tips);
+        _closings = [.. records.Where(record => record.Kind == SeenRecord.Closing && (HasRead(record.Slot) || Covers(voidTips ?? [], record.Slot)))];
         List<SeenRecord> voided = [.. records.Where(record => HasRead(record.Slot)
                 ? !organisations.Any(one => Counts(record, one))
                 : Covers(voidTips ?? [], record.Slot))
@@ -51,7 +53,6 @@ internal sealed class OwnRules
             _entries.AddRange(winners[SeenRecord.Client].Take(one.ClientsMax));
             _entries.AddRange(winners[SeenRecord.Topic].Take(one.TopicsMax));
             _entries.AddRange(winners[SeenRecord.Retired]);
-            _entries.AddRange(winners[SeenRecord.Closing]);
             closed.ExceptWith(winners[SeenRecord.Topic].Concat(winners[SeenRecord.Topic + SeenRecord.Removed]).Select(record => record.Name));
             closed.UnionWith(winners[SeenRecord.Topic].Skip(one.TopicsMax).Select(record => record.Name));
             closed.UnionWith(winners[SeenRecord.Topic + SeenRecord.Removed].Where(record => record.StaysClosed).Select(record => record.Name));
@@ -86,8 +87,8 @@ internal sealed class OwnRules
     /// <summary>D8: returns the organisation that has ever given a key a name, or null.</summary>
     public string? OrganisationOf(PublicKey key) => Names.FirstOrDefault(one => one.Key == key).Name?.Split('@')[1];
 
-    public ulong? ClosedUpTo(Topic topic) =>
-        _entries.Find(entry => entry.Kind == SeenRecord.Closing && entry.Name == topic.Name)?.Version;
+    /// <summary>X1: a closing counts whoever the admins are by now.</summary>
+    public ulong? ClosedUpTo(Topic topic) => _closings.Where(one => one.Name == topic.Name).Max(one => (ulong?)one.Version);
 
     public Right RightOf(PublicKey key, Topic topic)
     {

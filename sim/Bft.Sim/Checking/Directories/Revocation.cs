@@ -43,9 +43,21 @@ internal sealed class Revocation : Checker
     }
 
     /// <summary>X1: a purge may come at any time once it is signed, so nothing more may be certified in its streams.</summary>
-    public override void OnCommandEnded(CommandStory command) => _closings.AddRange(Facts.Changes.Records
-        .Where(record => command.ClosesStreams && record.Kind == SeenRecord.Purge && command.Published.Contains(record.Slot))
-        .Select(record => (record, command.Admin)));
+    public override void OnCommandEnded(CommandStory command)
+    {
+        foreach (SeenRecord purge in Facts.Changes.Records.Where(one => one.Kind == SeenRecord.Purge && command.Published.Contains(one.Slot)))
+        {
+            if (Facts.Changes.HighestClosingOf(purge.Name) < purge.Version)
+            {
+                Fail($"A quorum has consented to a purge of '{purge.Name}' whose streams were not closed (X1).", command.Admin);
+            }
+
+            if (command.ClosesStreams)
+            {
+                _closings.Add((purge, command.Admin));
+            }
+        }
+    }
 
     public override void OnTenantSigned(int tenant, VerifiedBatch batch)
     {
