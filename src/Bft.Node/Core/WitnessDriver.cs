@@ -198,7 +198,11 @@ internal sealed class WitnessDriver
 
         _sync?.OnInput(input);
         _served?.Update();
-        if (input is not BatchInput offered || HasRoomFor(offered))
+        if (input is BatchInput offered && !HasRoomFor(offered))
+        {
+            _role.OnBatchWithoutRoom(offered.Batch.Statement, _effects);
+        }
+        else
         {
             input.Apply(_role, _effects);
         }

@@ -470,6 +470,16 @@ public sealed partial class WitnessRole
         _offenders.Compare(other.Batch.Slot, stored, statements.Skip(1).Reverse(), other, [], effects);
     }
 
+    /// <summary>W3, S5: a batch that finds no room still proves its publisher faulty if another one was acked in its slot.</summary>
+    internal void OnBatchWithoutRoom(VerifiedStatement offered, WitnessEffects effects)
+    {
+        StreamWitness? stream = Find(offered.Reference.Stream);
+        if (stream?.AckedAt(offered.Reference.Sequence) is { } acked && acked.Digest != offered.Digest)
+        {
+            stream.Prove(acked, offered, effects);
+        }
+    }
+
     /// <summary>C2: the stored tip's certificate, which a <see cref="TipFork"/> asked for.</summary>
     public void OnTipFork(VerifiedCertificate tip, TipFork fork, WitnessEffects effects)
     {

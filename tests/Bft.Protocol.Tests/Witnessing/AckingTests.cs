@@ -188,6 +188,21 @@ public sealed class AckingTests : IDisposable
     }
 
     [Fact]
+    public void W3_another_batch_than_the_one_acked_proves_the_publisher_on_a_full_disk_too()
+    {
+        VerifiedBatch other = _stream.Batch(0, Ancestor.None, "other");
+        _witness.OnBatch(_stream[0]);
+        _witness.Do((role, effects) => role.OnBatchWithoutRoom(_stream[0].Statement, effects));
+        _witness.Flush();
+        Assert.Empty(_witness.Out.Evidence);
+
+        _witness.Do((role, effects) => role.OnBatchWithoutRoom(other.Statement, effects));
+        _witness.Flush();
+
+        Assert.Equal(_stream.Header.Publisher, Assert.Single(_witness.Out.Evidence).Offender);
+    }
+
+    [Fact]
     public void W3_another_batch_than_the_one_certified_proves_the_publisher()
     {
         _witness.OnCertificate(_cluster.Certify(_stream[0].Reference), _stream[0]);
