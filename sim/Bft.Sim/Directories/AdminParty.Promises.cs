@@ -1,3 +1,4 @@
+using Bft.Client;
 using Bft.Configuration;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
@@ -23,6 +24,10 @@ internal sealed partial class AdminParty
         {
             PublishAlone(hoarded ?? await PreparePurgeAsync(edit).ConfigureAwait(false));
             Cluster.Probe("purge published after a promise (A2)", Id);
+
+            // The witnesses must raise this counter above the purge that they have signed.
+            TopicPromise fromStart = edit.Promises[0] with { Promise = edit.Promises[0].Promise with { FirstCounter = 0 } };
+            await PublishAsync([await new PromiseConsents(this, edit).CollectAsync(fromStart).ConfigureAwait(false)]).ConfigureAwait(false);
         }
     }
 
