@@ -4,9 +4,7 @@ using System.IO.Pipelines;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
 using Bft.Cli.Messaging;
-using Bft.Cli.Output;
 using Bft.Cli.Proofs;
-using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
@@ -56,7 +54,7 @@ internal static class VerifyCommand
 
     private static readonly Option<bool> RequireHeads = new("--require-heads")
     {
-        Description = "Reject a receipt or evidence, so that a script cannot take one for a whole export.",
+        Description = "Accept only an export with heads, so that a script cannot take a valid receipt for a whole topic.",
     };
 
     private static readonly Option<string?> DirectoryExport = new("--directory")
@@ -137,6 +135,7 @@ internal static class VerifyCommand
             }
 
             ThrowIfInvalid(session, verdict, isExport);
+            CommandException.ThrowIf(session.Get(RequireHeads) && verdict.AsOf is null, "the export has no heads.", ExitCode.Invalid);
             comparison?.Complete();
             shown.Report(isExport ? say => batches.Show(verdict, say) : say => receipts.Show(verdict, say));
             CommandException.ThrowIf(

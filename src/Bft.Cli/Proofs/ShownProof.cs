@@ -1,4 +1,3 @@
-using Bft.Cli.Files;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
 using Bft.Configuration;

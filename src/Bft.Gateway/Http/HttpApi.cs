@@ -1,12 +1,10 @@
 using System.IO.Pipelines;
 using System.Net.WebSockets;
 using Bft.Client;
-using Bft.Crypto;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
-using Bft.Protocol.Verification;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.WebUtilities;
 

@@ -11,7 +11,8 @@ const all = fixtures();
 for (const { name, path, folder, bytes } of all) {
   test(`${name} has the messages that bft verify shows`, async () => {
     const { batches } = await verify(await Cluster.parse(readText(folder, 'cluster.yaml')), bytes);
-    const { stdout } = await run(program(), ['verify', path, '--cluster', folder, '--show', '--json', '--allow-partial']);
+    const { stdout } = await run(program(),
+      ['verify', path, '--cluster', folder, '--show', '--json', '--allow-partial']);
     const theirs = stdout.trim().split('\n').map(line => JSON.parse(line)).filter(line => line.event === 'message')
       .map(it => [it.publisher, it.stream, BigInt(it.sequence), it.position, it.subject ?? '', it.contentType ?? '',
         it.payloadBase64 ?? Buffer.from(it.payload).toString('base64')]);

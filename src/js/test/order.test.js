@@ -31,7 +31,8 @@ for (const { name, bytes } of recorded.files) {
     const [{ order: id, topic, ...theirs }] = lines.at(-1).orders;
     const [{ order, orderPosition }] = batches;
     const ours = report?.order
-      ?? { ...order, charters: [order.orderers], firstBatch: orderPosition, lastBatch: orderPosition, missingBatches: 0 };
+      ?? { ...order, charters: [order.orderers], firstBatch: orderPosition, lastBatch: orderPosition,
+        missingBatches: 0 };
     assert.deepEqual(ours, { id, ...theirs });
     assert.deepEqual([topic, ours.replacements], ['bids', name === 'before' ? 0 : 1]);
     const positions = batches.flatMap(batch => batch.messages.map(it => `${batch.orderPosition}:${it.position}`));

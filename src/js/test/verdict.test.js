@@ -120,7 +120,8 @@ test('a name that could pass for another is spelled out', async () => {
 
 test("witnesses alone can make an export in a publisher's name, but not with its signature", async () => {
   const signed = async name => (await verify(cluster, cases[name][1])).report.streams[0].signed;
-  assert.deepEqual([await signed('all that the heads name'), await signed("the publishers' signatures")], [false, true]);
+  assert.equal(await signed('all that the heads name'), false);
+  assert.equal(await signed("the publishers' signatures"), true);
 });
 
 test('O10: a report names each charter that has signed', async () => {

@@ -121,6 +121,7 @@ public sealed class ExportTests(RunningCluster running, ITestOutputHelper output
         Assert.Contains("(no-heads, late-start). Pass --allow-partial", partial.Error, StringComparison.Ordinal);
         Assert.Equal(exported.Output.Split('\n')[0], partial.Output.Split('\n')[0]);
         await _cluster.OkAsync("verify", part, "--allow-partial");
+        Assert.Equal(10, (await _cluster.RunAsync("verify", part, "--allow-partial", "--require-heads")).ExitCode);
     }
 
     [Fact]
