@@ -105,8 +105,7 @@ internal static class CursorsCommand
         await using Connection connection = Open(session);
         (Topic topic, string name) = (connection.TopicToRead(session.Get(TopicName)), session.Get(Name));
         SubscriptionOptions to = StartOptions.Of(session) with { CursorName = name, Subjects = SubjectsOf(session, connection, topic, name) };
-        CommandException.ThrowIf(
-            session.Get(StartOptions.From) is StartOptions.AtCursor, "--from must be earliest, latest or a position.");
+
         // A mistyped name would otherwise create a second cursor and leave the real one where it is.
         _ = connection.Client.Cursors.Read(topic, name, to.Subjects) ?? throw Missing(topic, name);
         await using MessageBus bus = connection.Client.CreateBus();

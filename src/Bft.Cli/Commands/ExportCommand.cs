@@ -60,7 +60,7 @@ internal static class ExportCommand
         string path = session.Get(Out);
         bool isPiped = path is "-";
         SubscriptionOptions options = StartOptions.Of(session) with { UntilEnd = true };
-        string? problem = session.Get(StartOptions.From) is StartOptions.AtCursor or StartOptions.Latest ? "--from must be earliest or a position."
+        string? problem = session.Get(StartOptions.From) is StartOptions.Latest ? "--from must be earliest or a position."
             : options.Ordered && session.Get(NoOrder) ? "use only one of --ordered and --no-order."
             : isPiped && session.IsJson ? "--out - and --json both need standard output."
             : isPiped && !Console.IsOutputRedirected ? "an export is binary, so it is not written to a terminal. Use a pipe or a file."

@@ -50,8 +50,7 @@ internal static class SubscribeCommand
         MessageFormat format = MessagePrinter.FormatOf(session, session.Get(SubscribeOptions.Raw));
         string? cursor = session.Get(SubscribeOptions.Cursor);
         long? count = session.Get(MessageLoop.Count);
-        string? problem = session.Get(StartOptions.From) is StartOptions.AtCursor && cursor is null ? "--from cursor needs --cursor NAME."
-            : cursor is { Length: 0 or > 255 } ? "--cursor needs a name of 1 to 255 characters."
+        string? problem = cursor is { Length: 0 or > 255 } ? "--cursor needs a name of 1 to 255 characters."
             : session.Get(SubscribeOptions.LastPerKey) && session.Has(SubscribeOptions.Receipt) ? "--last-per-key saves no receipts."
             : session.Get(SubscribeOptions.LastPerKey) && session.Get(StartOptions.Ordered) ? "--last-per-key cannot be used with --ordered."
             : LastValues.ConflictIn(session) is { } other ? $"--last-per-key cannot be used with {other.Name}."

@@ -14,7 +14,6 @@ internal static class StartOptions
 {
     public const string Earliest = "earliest";
     public const string Latest = "latest";
-    public const string AtCursor = "cursor";
 
     private static readonly string[] DateFormats =
         ["yyyy-MM-dd", "yyyy-MM-dd'T'HH:mmK", "yyyy-MM-dd HH:mmK", "yyyy-MM-dd'T'HH:mm:ss.FFFFFFFK", "yyyy-MM-dd HH:mm:ss.FFFFFFFK"];
@@ -131,14 +130,14 @@ internal static class StartOptions
         CommandException.ThrowIf(session.Has(Tail) || session.Has(Since), "--ordered starts at a position, so use --from and not --tail or --since.");
         string? from = session.Get(From);
         SubscriptionOptions options = new() { Ordered = true, From = from is Latest ? StartFrom.Latest : StartFrom.Earliest };
-        return from is null or Earliest or Latest or AtCursor ? options
+        return from is null or Earliest or Latest ? options
             : OrderPosition.TryParse(from.Trim(), out OrderPosition position) ? options with { StartAtPosition = position }
             : throw new CommandException(
                 ExitCode.Usage, $"with --ordered, --from takes earliest, latest, or a position such as 120 or 120:4, but got '{from}'.");
     }
 
     private static (string Stream, CursorPosition At)[] PositionsIn(Session session) =>
-        session.Get(From) is { } from and not (Earliest or Latest or AtCursor) && !IsTime(from) ? [.. from.Split(',').Select(PositionOf)] : [];
+        session.Get(From) is { } from and not (Earliest or Latest) && !IsTime(from) ? [.. from.Split(',').Select(PositionOf)] : [];
 
     private static (string Stream, CursorPosition At) PositionOf(string text)
     {
@@ -150,6 +149,8 @@ internal static class StartOptions
             && int.TryParse(parts.ElementAtOrDefault(2) ?? "0", NumberStyles.None, CultureInfo.InvariantCulture, out int message)
                 ? (parts[0], new CursorPosition(next, MessagesTaken: message))
                 : throw new CommandException(
-                    ExitCode.Usage, $"--from takes earliest, latest, cursor, a time such as 1h, or a position such as 4:17 or 9f3a61c2:4:17, but got '{text}'.");
+                    ExitCode.Usage,
+                    $"--from takes earliest, latest, a time such as 1h, or a position such as 4:17 or 9f3a61c2:4:17, but got '{text}'. "
+                        + "To resume at a cursor, give only --cursor NAME.");
     }
 }

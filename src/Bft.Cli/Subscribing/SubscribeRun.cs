@@ -129,7 +129,7 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
             string subjects = options.Subjects is null ? "" : " and these subjects";
             session.Note($"The cursor '{options.CursorName}' is new for topic '{subscription.Topic}'{subjects}, so reading starts {start}.");
         }
-        else if (options.CursorName is { } name && StartOptions.GivenIn(session) is { } given && session.Get(StartOptions.From) is var from and not StartOptions.AtCursor)
+        else if (options.CursorName is { } name && StartOptions.GivenIn(session) is { } given && session.Get(StartOptions.From) is var from)
         {
             session.Note($"Resuming at the saved position of the cursor '{name}'. {$"{given.Name} {from}".TrimEnd()} applies only to a new cursor.");
         }

@@ -32,7 +32,7 @@ public sealed class SubscribeTests(RunningCluster running)
         string output = _cluster["cursor.out"];
 
         BftResult first = await _cluster.RunAsync("subscribe", "cursors", "--cursor", "ledger", "--count", "2", "--raw", "--out", output);
-        BftResult second = await _cluster.RunAsync("subscribe", "cursors", "--from", "cursor", "--cursor", "ledger", "--count", "3", "--raw", "--out", output);
+        BftResult second = await _cluster.RunAsync("subscribe", "cursors", "--cursor", "ledger", "--count", "3", "--raw", "--out", output);
 
         Assert.True(first.ExitCode == 0, first.ToString());
         Assert.True(second.ExitCode == 0, second.ToString());
@@ -44,8 +44,8 @@ public sealed class SubscribeTests(RunningCluster running)
     {
         await _cluster.RunAsync(Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat("line\n", 1000))), "publish", "clean", "--lines", "-");
 
-        BftResult first = await _cluster.RunAsync("subscribe", "clean", "--from", "cursor", "--cursor", "ledger", "--count", "990", "--json");
-        BftResult rest = await _cluster.RunAsync("subscribe", "clean", "--from", "cursor", "--cursor", "ledger", "--count", "10", "--json");
+        BftResult first = await _cluster.RunAsync("subscribe", "clean", "--cursor", "ledger", "--count", "990", "--json");
+        BftResult rest = await _cluster.RunAsync("subscribe", "clean", "--cursor", "ledger", "--count", "10", "--json");
 
         Assert.Contains("The cursor 'ledger' is new", first.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("is new", rest.Error, StringComparison.Ordinal);
