@@ -198,6 +198,8 @@ public static class Planted
         new("gateway-shares-receipt-batch", "a message with a receipt shares its batch with those of other users"),
         new("gateway-ages-behind-body", "messages expire while their consumer waits for a large body"),
         new("gateway-ignores-delay", "a delayed job enters its queues at once"),
+        new("gateway-done-with-undelivered", "a run reports a message as done that it could not pass on"),
+        new("gateway-forgets-overflow", "a restart forgets that the list of undelivered messages was full"),
         new("gateway-releases-own-snapshot", "a run tells the witnesses that it is done with its newest snapshot"),
         new("gateway-sends-no-heartbeats", "an idle run writes nothing, so a standby takes it for dead"),
         new("order-quorum-too-small", "the votes of g + 1 orderers are a quorum"),

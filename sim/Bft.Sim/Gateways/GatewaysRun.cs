@@ -45,6 +45,12 @@ internal sealed class GatewaysRun
         _gateways = new SimulatedGateway?[_machines.Length];
         Payments = new ModelTopic<Payment>("payments", Witnesses);
 
+        // G11: the small list overflows in most runs.
+        if (seed % 8 == 6)
+        {
+            UndeliveredMax = Random.Next(2) == 0 ? 3 : 10_000;
+        }
+
         // The device's many commits and the quick restarts would hide other faults, so only some runs have them.
         if (seed % 4 == 0)
         {
@@ -80,6 +86,9 @@ internal sealed class GatewaysRun
 
     /// <summary>A small limit makes snapshots frequent.</summary>
     public long StateBytesMax { get; }
+
+    /// <summary>G11: the room for messages that a process cannot open. It is 0 in a run without encrypted messages.</summary>
+    public int UndeliveredMax { get; }
 
     public long NowMs { get; private set; }
 

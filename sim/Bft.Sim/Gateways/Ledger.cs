@@ -23,6 +23,7 @@ internal sealed class Ledger(GatewaysRun run)
 
     private readonly SortedSet<int> _confirmed = [];
     private readonly HashSet<int> _acked = [];
+    private readonly Dictionary<int, (ModelStream<Content> Stream, int Index)> _unlisted = [];
     private readonly HashSet<int> _delivered = [];
     private readonly HashSet<int> _deliveredUnmarked = [];
     private readonly SortedSet<string> _declared = new(StringComparer.Ordinal);
@@ -42,7 +43,7 @@ internal sealed class Ledger(GatewaysRun run)
 
     public long LastTakeOverMs { get; private set; }
 
-    public bool IsAllAcked => _confirmed.All(_acked.Contains);
+    public bool IsAllAcked => _confirmed.All(id => _acked.Contains(id) || _unlisted.ContainsKey(id));
 
     public void Fail(string check, FormattableString text) =>
         Violation ??= new(CheckerOf[check], check, FormattableString.Invariant($"At {run.NowMs} ms: ") + FormattableString.Invariant(text));
@@ -54,6 +55,9 @@ internal sealed class Ledger(GatewaysRun run)
     }
 
     public void OnAcked(int id) => _acked.Add(id);
+
+    /// <summary>G11: a full list has no room for a message. It need not be delivered then, but it must stay in its topic.</summary>
+    public void OnUnlisted(int id, ModelStream<Content> stream, int index) => _unlisted[id] = (stream, index);
 
     public void OnDeclared(string queue) => _declared.Add(queue);
 
@@ -120,7 +124,14 @@ internal sealed class Ledger(GatewaysRun run)
 
         foreach (int id in _confirmed.Where(id => !_acked.Contains(id)))
         {
-            Fail("no-loss", $"Message {id} was confirmed, and no consumer has finished it.");
+            if (!_unlisted.TryGetValue(id, out (ModelStream<Content> Stream, int Index) place))
+            {
+                Fail("no-loss", $"Message {id} was confirmed, and no consumer has finished it.");
+            }
+            else if (place.Stream.Deleted.Contains(place.Index))
+            {
+                Fail("until-done", $"Message {id} was deleted, although no gateway could pass it on.");
+            }
         }
     }
 

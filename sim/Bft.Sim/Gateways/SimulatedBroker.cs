@@ -9,9 +9,14 @@ namespace Bft.Sim.Gateways;
 /// <summary>Feeds one run's real virtual host from the modelled topic, and reports what it is done with.</summary>
 internal sealed class SimulatedBroker : IHostEvents
 {
+    private const string Recipient = UndeliveredMessages.VirtualHost;
+
     private readonly GatewaysRun _run;
     private readonly SimulatedGateway _gateway;
     private readonly ModelSearch<Content> _recovery;
+    private readonly UndeliveredList _undelivered;
+    private readonly Queue<MessagePosition> _retries = new();
+    private bool _lacksKey;
     private SimulatedClients? _clients;
     private (long Commit, TopicNeeds Needs, Cursor? BeforeSnapshot)? _report;
 
@@ -21,6 +26,10 @@ internal sealed class SimulatedBroker : IHostEvents
         _gateway = gateway;
         _recovery = new(run, run.Jobs, gateway.Machine.Place);
         Host = new VirtualHost("/", run.Jobs.Topic, gateway.Store, new QueueBudget(run.Limits, gateway.Store), this);
+        _undelivered = new UndeliveredList(gateway.Store, run.UndeliveredMax);
+        _undelivered.Load();
+        _lacksKey = run.UndeliveredMax > 0 && run.HasFaults && run.Random.Next(2) == 0;
+        BeginRetries();
     }
 
     public VirtualHost Host { get; }
@@ -36,6 +45,7 @@ internal sealed class SimulatedBroker : IHostEvents
             Route();
             Fetch();
             Recover();
+            Retry();
             Report();
         }
 
@@ -82,16 +92,54 @@ internal sealed class SimulatedBroker : IHostEvents
 
     private static Content Copy(Content content) => new(content.Exchange, content.RoutingKey, content.Properties, content.Body);
 
-    private void Route() => _run.Jobs.Read(_gateway.Machine.Place, Host.Streams.Position, (stream, index) =>
+    private void Route() => _run.Jobs.Read(_gateway.Machine.Place, Host.Streams.Position, Route);
+
+    private void Route(ModelStream<Content> stream, int index)
     {
         KnownStream known = Host.Streams.OnMoved(stream.Id);
-        if (IsKept(stream, index))
+        if (!IsKept(stream, index))
         {
-            Content content = Copy(stream.Messages[index]);
+            return;
+        }
+
+        Content content = Copy(stream.Messages[index]);
+        int id = SimulatedClients.IdOf(content.Body.Span);
+
+        // The encrypted messages are among those that go straight to the queue, whose route outlasts the run.
+        if (!_lacksKey || id % 8 != 0)
+        {
             Routing routing = Host.Route(new QueuedMessage(known, (ulong)index, 0), content, Now);
             _clients?.OnRouted(content, routing);
         }
-    });
+        else if (!_undelivered.TryAdd(Recipient, _run.Jobs.Topic, new MessagePosition(stream.Id, new Sequence((ulong)index), 0), 1))
+        {
+            _run.Ledger.OnUnlisted(id, stream, index);
+        }
+    }
+
+    private void BeginRetries()
+    {
+        _retries.Clear();
+        foreach ((_, MessagePosition position, _) in _undelivered.InOrder(_run.Jobs.Topic))
+        {
+            _retries.Enqueue(position);
+        }
+    }
+
+    /// <summary>G11: offers the listed messages again after a start, and when the key comes with the end of the faults.</summary>
+    private void Retry()
+    {
+        if (_lacksKey && !_run.HasFaults)
+        {
+            _lacksKey = false;
+            BeginRetries();
+        }
+
+        if (!Host.IsRecovering && _retries.TryDequeue(out MessagePosition next) && _undelivered.Remove(Recipient, _run.Jobs.Topic, next))
+        {
+            Route(_run.Jobs[next.Stream], (int)next.Sequence.Value);
+        }
+    }
 
     private void Fetch()
     {
@@ -142,6 +190,11 @@ internal sealed class SimulatedBroker : IHostEvents
         {
             TopicNeeds needs = new(Host.Streams.Position);
             Host.AddNeeds(needs);
+            if (!_undelivered.TryAddNeeds(needs))
+            {
+                needs = new TopicNeeds(new Cursor(_run.Jobs.Topic));
+            }
+
             _gateway.Store.Request();
             _report = (_gateway.Store.Requested, needs, _gateway.Role.BeforeSnapshot);
         }

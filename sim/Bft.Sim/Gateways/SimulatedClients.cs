@@ -40,6 +40,8 @@ internal sealed class SimulatedClients
 
     private Moment Now => _gateway.Machine.Now;
 
+    public static int IdOf(ReadOnlySpan<byte> body) => int.Parse(body, CultureInfo.InvariantCulture);
+
     public void Step(bool isServing)
     {
         if (isServing)
@@ -85,8 +87,6 @@ internal sealed class SimulatedClients
             _run.Later(() => stream.Messages.AddRange(late));
         }
     }
-
-    private static int IdOf(ReadOnlySpan<byte> body) => int.Parse(body, CultureInfo.InvariantCulture);
 
     private void Answer(Action answer) => _answers.Enqueue((_gateway.Role.Mark(Now), answer));
 

@@ -121,19 +121,17 @@ internal sealed class TopicHolds(Hub hub)
                 continue;
             }
 
-            if (hub.Undelivered.HasOverflown(feed.Topic))
-            {
-                continue;
-            }
-
-            TopicNeeds needs = all[feed.Topic] = new TopicNeeds(feed.Head);
+            TopicNeeds needs = new(feed.Head);
             foreach (Cursor reader in feed.ReaderPositions)
             {
                 needs.AddFrom(reader);
             }
 
             OnAsked(needs);
-            hub.Undelivered.AddNeeds(needs);
+            if (hub.Undelivered.TryAddNeeds(needs))
+            {
+                all[feed.Topic] = needs;
+            }
         }
 
         if (state.Role.BeforeSnapshot is { } replaced)
