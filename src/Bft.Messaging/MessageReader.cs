@@ -180,8 +180,10 @@ public sealed class MessageReader : IAsyncDisposable
         TopicStreams streams = new(_bus.Client, Subscription.Topic);
         await streams.RefreshAsync(cancellationToken).ConfigureAwait(false);
         using SemaphoreSlim permit = new(1);
-        await LargeJobs.CollectAsync(_bus, new MessageFetcher(streams), _decoder, manifest, permit, (_, _) => Task.CompletedTask, cancellationToken)
+        await LargeJobs.CollectAsync(_bus, new MessageFetcher(streams), _decoder, manifest, permit, FitsAsync, cancellationToken)
             .ConfigureAwait(false);
+
+        Task<bool> FitsAsync(Crypto.PublicKey _, Manifest found) => Task.FromResult(Spool.CostOf(found) <= _bus.Options.SpoolBytesPerSenderMax);
     }
 
     private void OnPurged(TopicPurged purge)

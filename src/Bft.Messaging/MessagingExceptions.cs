@@ -49,6 +49,6 @@ public sealed class UndecryptableMailException(string message, MessagePosition p
 /// <summary>The saved state of a consumer or reader cannot be used.</summary>
 public sealed class MessagingStateException(string message) : MessagingException(message);
 
-/// <summary>A worker cannot handle any job, because of a mistake in its deployment.</summary>
+/// <summary>A worker cannot go on because of its deployment, such as a spool limit below the size of a job.</summary>
 /// <remarks>A handler that throws it stops its consumer. The job goes back to the queue, and the delivery is not counted.</remarks>
 public sealed class WorkerSetupException(string message) : MessagingException(message);

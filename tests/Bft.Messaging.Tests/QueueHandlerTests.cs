@@ -99,6 +99,30 @@ public sealed class QueueHandlerTests : ClusterTest
         Assert.Equal([1_500_000, 1_500_000], new[] { first, (await next)[0] }.Select(job => job.Length));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_job_above_the_spool_limit_stops_its_workers_and_stays_open(bool isGivenUp)
+    {
+        MessageBus small = Cluster.CreateBus("alice", new() { SpoolBytesPerSenderMax = 1_000_000 });
+        ConsumeOptions once = Workers with { MaxDeliver = 1, StopAfter = 1 };
+        await small.PublishLargeAsync("jobs", new MemoryStream(new byte[1_500_000]), cancellationToken: Limit);
+
+        for (int run = 0; run < 3; run++)
+        {
+            WorkerSetupException stop = await Assert.ThrowsAsync<WorkerSetupException>(
+                () => small.ConsumeAsync("jobs", (_, _) => Task.CompletedTask, once, Limit));
+            Assert.Contains("--spool-bytes 1500000", stop.Message, StringComparison.Ordinal);
+        }
+
+        Assert.Empty((await new GroupAdmin(small, "workers").ListDeadLettersAsync(null, Limit)).Letters);
+        await using Consumer next = await (isGivenUp ? small : Cluster.CreateBus("bob"))
+            .OpenConsumerAsync("jobs", Workers with { MaxDeliver = 1, AllowGaps = isGivenUp });
+        Job job = Assert.Single(await next.FetchAsync(1, Limit));
+        Assert.Equal(isGivenUp ? MessageErrorKind.IncompleteParts : null, job.Error?.Kind);
+        Assert.Equal(1, job.DeliveryCount);
+    }
+
     [Fact]
     public async Task More_large_jobs_than_a_connection_has_calls_can_be_fetched_at_once()
     {

@@ -78,7 +78,8 @@ internal static class ConsumeCommand
     private static readonly Option<bool> AllowGaps = new("--allow-gaps")
     {
         Description = "Go on with a warning when retention or a restore has taken waiting jobs. Without it, the worker stops with "
-            + "exit code 10, and a group does not start on a topic whose retention ignores it.",
+            + "exit code 10, and a group does not start on a topic whose retention ignores it. With it, a job above "
+            + "--spool-bytes becomes a dead letter, and does not stop the worker.",
     };
 
     public static Command Create() => new Subcommand(

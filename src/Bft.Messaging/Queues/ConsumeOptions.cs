@@ -38,6 +38,7 @@ public sealed record ConsumeOptions
     public int DuplicateWindow { get; init; }
 
     /// <summary>Goes on with a notice when open jobs are deleted, lost in a restore, or withheld as dead letters.</summary>
+    /// <remarks>A job above <see cref="BusOptions.SpoolBytesPerSenderMax"/> then fails, and does not stop the consumer.</remarks>
     /// <value>
     /// The default is false: the consumer throws <see cref="CursorGapException"/>, and a group starts only on a topic that keeps
     /// all jobs or names it under <c>--until-done</c>.

@@ -53,7 +53,7 @@ public sealed class Consumer : IAsyncDisposable
         _shared = new SharedMember(new QueueMember(run, store.Subject, settings, isGroup: store is GroupTopic), bus.Options.Time);
         _hold = store is GroupTopic group ? new GroupHold(bus, streams, group, _shared, options.DeadLetterTopic) : null;
         _gaps = new GapGuard(bus, streams, options, _shared);
-        ContentLoader loader = new(bus, streams, store, _shared, _gaps);
+        ContentLoader loader = new(bus, streams, store, _shared, _gaps, options.AllowGaps);
         _records = new RecordExchange(bus, streams, store, _shared, options.Group);
         _purges = new PurgedJobs(streams, options, _shared);
         _restore = new RestoreCheck(bus.Client);

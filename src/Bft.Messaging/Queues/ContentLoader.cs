@@ -5,7 +5,8 @@ using Bft.Storage;
 namespace Bft.Messaging;
 
 /// <summary>Fetches the content that a member lacks: of jobs whose content it did not keep, and of large jobs.</summary>
-internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, IProgressStore store, SharedMember shared, GapGuard guard)
+internal sealed class ContentLoader(
+    MessageBus bus, TopicStreams streams, IProgressStore store, SharedMember shared, GapGuard guard, bool allowsGaps)
 {
     /// <summary>Each needs a subscription, and a client's subscriptions share the calls of one connection.</summary>
     private const int CollectingMax = 4;
@@ -95,7 +96,7 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, IProgr
                 return; // The job has just been purged.
             }
 
-            if (await LargeJobs.CollectAsync(bus, _fetcher, decoder, position, permits, ReserveAsync, cancellationToken).ConfigureAwait(false)
+            if (await LargeJobs.CollectAsync(bus, _fetcher, decoder, position, permits, TryReserveAsync, cancellationToken).ConfigureAwait(false)
                 is not { } message)
             {
                 await OnMissingAsync([position], _ => [job.Id], cancellationToken).ConfigureAwait(false);
@@ -108,10 +109,18 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, IProgr
             }
             while (await IsNeededAgainAsync(job, release, cancellationToken).ConfigureAwait(false));
 
-            async Task ReserveAsync(PublicKey sender, long bytes)
+            async Task<bool> TryReserveAsync(PublicKey sender, Manifest manifest)
             {
-                release = await _budget.TakeAsync(bus.Client.SenderOf(sender), bytes, cancellationToken).ConfigureAwait(false);
-                decoder.PartBytesLeft = bytes;
+                long needed = Spool.CostOf(manifest);
+                if (needed > bus.Options.SpoolBytesPerSenderMax)
+                {
+                    // As a dead letter, such a job would count as done, and be too large to be kept for a retry.
+                    return allowsGaps ? false : throw TooLarge(position, needed);
+                }
+
+                release = await _budget.TakeAsync(bus.Client.SenderOf(sender), manifest.Length, cancellationToken).ConfigureAwait(false);
+                decoder.PartBytesLeft = manifest.Length;
+                return true;
             }
         }
         catch (SubscriptionRefusedException)
@@ -135,6 +144,11 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, IProgr
             release();
         }
     }
+
+    private WorkerSetupException TooLarge(MessagePosition job, long needed) => new(
+        FormattableString.Invariant($"The job {job} of '{streams.Topic}' exceeds this worker's spool limit, and stays open. ")
+        + FormattableString.Invariant($"Run a worker with --spool-bytes {needed} (SpoolBytesPerSenderMax in C#), ")
+        + "or give the job up with --allow-gaps (AllowGaps).");
 
     /// <summary>Waits until the member drops the content. A delivery that has overrun may still read it, so it stays for the next.</summary>
     private async Task<bool> IsNeededAgainAsync(OpenJob job, Action release, CancellationToken cancellationToken)

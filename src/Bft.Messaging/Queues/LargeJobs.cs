@@ -21,18 +21,20 @@ internal static class LargeJobs
     private const int DoublingsMax = 5;
 
     /// <summary>Returns null if retention has deleted the manifest. The message is readable until the decoder is disposed.</summary>
-    /// <remarks><paramref name="reserveAsync"/> is given the sender and the length before any part is stored. Each reading takes a permit.</remarks>
+    /// <remarks>
+    /// Before any part is stored, <paramref name="tryReserveAsync"/> is given the sender and the manifest. If it returns false,
+    /// the message lacks its parts. Each reading takes a permit.
+    /// </remarks>
     public static async Task<ReceivedMessage?> CollectAsync(
         MessageBus bus, MessageFetcher fetcher, MessageDecoder decoder, MessagePosition position, SemaphoreSlim permits,
-        Func<PublicKey, long, Task> reserveAsync, CancellationToken cancellationToken)
+        Func<PublicKey, Manifest, Task<bool>> tryReserveAsync, CancellationToken cancellationToken)
     {
         ReceivedMessage? bare = null, whole = null;
         await ReadAsync(() => fetcher.FetchAsync([position], found => bare = MessageDecoder.DecodeWhole(bus, found), cancellationToken))
             .ConfigureAwait(false);
         if (bare is { Envelope.Transfer: { } transfer } && Manifest.TryParse(bare.Payload) is { } manifest
-            && Spool.CostOf(manifest) <= bus.Options.SpoolBytesPerSenderMax)
+            && await tryReserveAsync(bare.Sender, manifest).ConfigureAwait(false))
         {
-            await reserveAsync(bare.Sender, manifest.Length).ConfigureAwait(false);
             Search search = new(decoder, bare.Sender, Encoding.UTF8.GetBytes(transfer), manifest.Parts);
             await search.RunAsync(fetcher, position, ReadAsync, cancellationToken).ConfigureAwait(false);
             if (!search.IsOver)
