@@ -158,6 +158,8 @@ public static class Planted
         new("letter-open-to-its-topic", "a witness serves a dead letter to a client that may not read its job"),
         new("letter-withheld-on-one-word", "a receiver passes over a dead letter that one witness withholds"),
         new("copies-open-to-members", "a witness serves parked copies to a client that may not read their originals"),
+        new("purged-letter-open", "a witness serves the dead letter of a purged job to the present readers of its topic"),
+        new("purged-copy-open", "a witness serves the parked copy of a purged message to the present readers of its topic"),
         new("state-open-to-all", "a gateway's state falls under the entry for all topics"),
         new("retention-ignores-consumers", "retention deletes what a consumer needs"),
         new("cut-misses-new-consumer", "a witness deletes what it had chosen before it learned of a consumer"),

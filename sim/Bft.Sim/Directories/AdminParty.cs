@@ -26,6 +26,7 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
     private Task? _command;
     private (Epoch Epoch, DirectoryReply[] Grants) _lease;
     private VerifiedBatch? _abandoned;
+    private Topic? _doomed;
     private int _left = cluster.Plan.AdminCommands;
     private ulong _ticket;
     private long _askAt;
@@ -41,6 +42,13 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
     private AdminCalls Calls => field ??= new AdminCalls(this);
 
     private bool IsLeaving => _left == 0 && isRemoved;
+
+    /// <summary>Adds a command that purges a topic. It may fail like any other.</summary>
+    public void Purge(Topic topic)
+    {
+        _doomed = topic;
+        _left++;
+    }
 
     public override void Adopt(Committee newest)
     {
@@ -238,7 +246,12 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
     private void Edit(DirectoryEdit edit, ref Lot lot)
     {
         DirectoryClient client = World.Clients[lot.Of([0, 0, 1, 1, 2, 2, 4, 5])];
-        if (Cluster.Plan.HasConsumers)
+        if (_doomed is { } doomed)
+        {
+            _doomed = null;
+            edit.PurgeTopic(doomed.Name);
+        }
+        else if (Cluster.Plan.HasConsumers)
         {
             NameConsumers(edit, ref lot);
         }

@@ -13,7 +13,7 @@ namespace Bft.Sim;
 /// A worker sends more mail than a mailbox takes, and writes the dead letters of private and of open jobs. The recipient stays
 /// away at first, and then reports some of its mail, as does an outsider without any right to. Both follow the dead letters.
 /// One correct witness does not know yet that the recipient may read the private jobs. The worker also has a gateway's state,
-/// which the outsider asks for (G8).
+/// which the outsider asks for (G8). <see cref="PurgedOriginals"/> adds a purge.
 /// </remarks>
 internal sealed class Correspondence
 {
@@ -54,7 +54,7 @@ internal sealed class Correspondence
         _outsider = Cluster.Add(id => new Correspondent(Cluster, id, "Outsider") { Identity = seats[2].Id });
         LetterReader insider = Cluster.Add(id => new LetterReader(Cluster, id, "L0", Letters) { Identity = seats[1].Id });
         LetterReader outsider = Cluster.Add(id => new LetterReader(Cluster, id, "L1", Letters) { Identity = seats[2].Id });
-        RestrictPayroll(lagging: stage.Correct[0].Id);
+        AddPolicies(lagging: stage.Correct[0].Id);
 
         Topic inbox = new($"inbox/{NameOf(_recipient)}");
         _lasting = _worker.Begin(inbox);
@@ -64,7 +64,7 @@ internal sealed class Correspondence
         _state = _worker.Begin(new Topic($"{BuiltInTopics.Gateway}{NameOf(_worker)}"));
         _mail = new KeptMail(_worker, _lasting, _expiring, _letters);
         _copies = new PrivateCopies(insider, outsider);
-        Cluster.Checks.AddRange([_mail, _copies]);
+        Cluster.Checks.AddRange([_mail, _copies, new PurgedOriginals(stage, _worker, _outsider.Identity)]);
         stage.At(100, Begin);
         stage.When(() => outsider.Withheld.Count > 0 && _worker.StoredOf(_lasting) > 6, () => stage.Reached(Reached));
     }
@@ -97,15 +97,17 @@ internal sealed class Correspondence
     private static MessageHeader Header(string name, object value) =>
         new(name, Encoding.UTF8.GetBytes(Convert.ToString(value, CultureInfo.InvariantCulture)!));
 
-    private void RestrictPayroll(int lagging)
+    private void AddPolicies(int lagging)
     {
         ClusterFile[] files = (ClusterFile[])Cluster.Files;
         for (int witness = 0; witness < files.Length; witness++)
         {
             ClusterFile file = files[witness];
             SortedSet<PublicKey> readers = witness == lagging ? [_worker.Key] : [_worker.Key, _recipient.Key];
-            files[witness] = new ClusterFile(
-                file.Genesis, file.Nonce, file.Witnesses, file.Clients, [.. file.Topics, new TopicPolicy(Payroll.Name, readers, readers)]);
+            SortedSet<PublicKey> all = [_worker.Key, _outsider.Key];
+            TopicPolicy[] added =
+                [new(Payroll.Name, readers, readers), new(PurgedOriginals.Jobs.Name, all, all), new(PurgedOriginals.Group, all, all)];
+            files[witness] = new ClusterFile(file.Genesis, file.Nonce, file.Witnesses, file.Clients, [.. file.Topics, .. added]);
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Text;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
+using Bft.Protocol.Receipts;
 
 namespace Bft.Configuration;
 
@@ -13,7 +14,7 @@ internal static class BuiltInTopics
     public const string Dead = LetterSources.Prefix;
     public const string Gateway = "gateway/";
     public const string GatewayStatus = "gateway-status/";
-    public const string Parked = "$bft/parked/";
+    public const string Parked = CopySources.Prefix;
 
     /// <summary>O1: the records of an ordered topic. They follow that topic, and not a client or group as the others do.</summary>
     public const string Order = "$bft/order/";

@@ -3,6 +3,7 @@ using System.Buffers.Binary;
 namespace Bft.Messaging;
 
 /// <summary>U4: one message of a consumer's topic for copies. The parts of a copy make up a receipt.</summary>
+/// <remarks>M3: witnesses read this format too, in <c>CopySources</c>.</remarks>
 internal readonly record struct CopyPart(CopyRank Rank, int Number, int Count, ReadOnlyMemory<byte> Bytes)
 {
     private const byte Version = 1;

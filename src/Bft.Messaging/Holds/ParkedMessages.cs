@@ -99,12 +99,18 @@ internal sealed class ParkedMessages(BftClient client, Topic source, Topic topic
             }
 
             int bytesMax = Math.Min(PartBytesMax, client.Cluster.Limits.MessageBytesMax / 2);
-            foreach (byte[] part in copies.SelectMany(copy => CopyPart.Split(copy.Rank with { Id = Random.Shared.NextInt64() }, copy.Receipt, bytesMax)))
-            {
-                await _publisher.SendAsync(new Message(part), cancellationToken).ConfigureAwait(false);
-            }
 
-            await _publisher.FlushAsync(cancellationToken).ConfigureAwait(false);
+            // M3: witnesses withhold whole batches, so one must not mix a purged message with a later one.
+            foreach (IEnumerable<(CopyRank Rank, byte[] Receipt)> ofStream in copies.GroupBy(copy => StreamOf(copy.Receipt)))
+            {
+                foreach (byte[] part in ofStream.SelectMany(
+                    copy => CopyPart.Split(copy.Rank with { Id = Random.Shared.NextInt64() }, copy.Receipt, bytesMax)))
+                {
+                    await _publisher.SendAsync(new Message(part), cancellationToken).ConfigureAwait(false);
+                }
+
+                await _publisher.FlushAsync(cancellationToken).ConfigureAwait(false);
+            }
         }
         finally
         {
@@ -216,6 +222,9 @@ internal sealed class ParkedMessages(BftClient client, Topic source, Topic topic
             return true;
         }
     }
+
+    private static StreamId? StreamOf(byte[] receipt) =>
+        Receipt.TryParse(receipt, out Receipt? parsed, out _) ? parsed.Certificate.Batch.Stream : null;
 
     private DeliveredBatch? Verify(JoinedCopy copy, ReceiptVerifier verifier) =>
         verifier.TryVerify(copy.Receipt, out VerifiedReceipt? receipt, out _) && receipt.Header.Topic == source

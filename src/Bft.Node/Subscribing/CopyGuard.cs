@@ -2,6 +2,7 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Receipts;
 using Bft.Storage;
 using Bft.Wire.Frames;
 
@@ -10,11 +11,13 @@ namespace Bft.Node;
 /// <summary>M3: gives one client a copy of a message only if it may read the original's topic now.</summary>
 /// <remarks>
 /// A topic of dead letters can mix the jobs of many topics, so each batch is judged by itself. A consumer's parked copies
-/// all come from one topic, so their subscription is refused as a whole.
+/// all come from one topic, so their subscription is refused as a whole. The copy of a purged message goes only to its writer,
+/// because the topic's present readers may have come after the purge.
 /// </remarks>
 internal sealed class CopyGuard(BatchStore store, Func<ClusterFile> cluster, PublicKey client)
 {
     private Topic? _original;
+    private PurgedCopies? _purgedCopies;
 
     public static bool AppliesTo(Topic topic) => LetterSources.AppliesTo(topic) || IsParked(topic);
 
@@ -32,19 +35,11 @@ internal sealed class CopyGuard(BatchStore store, Func<ClusterFile> cluster, Pub
             : $"the topic '{topic}' holds copies from a topic that this client may not read";
     }
 
-    /// <summary>Replaces a body with an empty one if it has a dead letter that the client may not read.</summary>
+    /// <summary>Replaces a body with an empty one if it has a copy that the client may not read.</summary>
     /// <exception cref="StoreDamageException">The batch's statement cannot be read.</exception>
     public ISubscribeReply Withhold(ISubscribeReply frame, StreamLog log)
     {
-        if (frame is not BodyFrame body || !LetterSources.AppliesTo(log.Header.Topic))
-        {
-            return frame;
-        }
-
-        ClusterFile rules = cluster();
-        bool isWriter = log.Header.Publisher == client;
-        IEnumerable<LetterSource> jobs = StoredMessages.Decode(log, body, rules.Limits).SelectMany(one => LetterSources.Of(one.Message));
-        if (jobs.All(job => MayRead(job.Topic, rules) && (isWriter || !IsPurged(job, rules))))
+        if (frame is not BodyFrame body || (IsParked(log.Header.Topic) ? MayReadCopies(body, log) : MayReadLetters(body, log)))
         {
             return frame;
         }
@@ -53,7 +48,39 @@ internal sealed class CopyGuard(BatchStore store, Func<ClusterFile> cluster, Pub
         return new BodyFrame(body.Slot, default);
     }
 
-    private static bool IsParked(Topic topic) => topic.Name.StartsWith(BuiltInTopics.Parked, StringComparison.Ordinal);
+    private static bool IsParked(Topic topic) => CopySources.AppliesTo(topic);
+
+    private bool MayReadLetters(BodyFrame body, StreamLog log)
+    {
+        ClusterFile rules = cluster();
+        bool mayReadPurged = log.Header.Publisher == client;
+#if PLANTED
+        mayReadPurged |= Planted.Is("purged-letter-open");
+#endif
+        return StoredMessages.Decode(log, body, rules.Limits).SelectMany(one => LetterSources.Of(one.Message))
+            .All(job => MayRead(job.Topic, rules) && (mayReadPurged || !IsPurged(job, rules)));
+    }
+
+    private bool MayReadCopies(BodyFrame body, StreamLog log)
+    {
+        bool mayReadPurged = log.Header.Publisher == client;
+#if PLANTED
+        mayReadPurged |= Planted.Is("purged-copy-open");
+#endif
+        if (mayReadPurged)
+        {
+            return true;
+        }
+
+        if (_original is not { } original)
+        {
+            return false;
+        }
+
+        ClusterFile rules = cluster();
+        ulong purgedUpTo = Math.Max(store.PurgedUpTo(original), rules.Directory.PurgeOf(original)?.Record.Version ?? 0);
+        return purgedUpTo == 0 || !(_purgedCopies ??= new PurgedCopies(rules.Limits)).AreIn(body, log, purgedUpTo);
+    }
 
     private bool MayRead(Topic jobs, ClusterFile rules)
     {
@@ -66,8 +93,7 @@ internal sealed class CopyGuard(BatchStore store, Func<ClusterFile> cluster, Pub
         return rules.MayRead(jobs, client);
     }
 
-    /// <summary>The topic's present readers may have come after the purge, and so could never read this job there.</summary>
-    /// <remarks>The store keeps its counter if the admin is replaced, and the directory has it a moment earlier.</remarks>
+    /// <summary>The store keeps its counter if the admin is replaced, and the directory has it a moment earlier.</summary>
     private bool IsPurged(LetterSource job, ClusterFile rules) =>
         (store.PurgedUpTo(job.Topic) > 0 || rules.Directory.PurgeOf(job.Topic) is not null) && !store.TryFind(job.Stream, out _);
 

@@ -6,7 +6,7 @@ using Bft.Wire.Frames;
 
 namespace Bft.Node;
 
-/// <summary>Decodes a stored body as a reader would. A witness does that only for mail (M1) and dead letters (M3).</summary>
+/// <summary>Decodes a stored body as a reader would. A witness does that only for mail (M1) and copies (M3).</summary>
 internal static class StoredMessages
 {
     /// <summary>The messages refer to the body's memory.</summary>

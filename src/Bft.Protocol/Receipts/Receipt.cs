@@ -211,6 +211,20 @@ public sealed record Receipt(
         return receipt is not null;
     }
 
+    /// <summary>Returns the batch's statement from the first bytes of a receipt, or nothing if they do not hold all of it.</summary>
+    internal static ReadOnlyMemory<byte> StatementIn(ReadOnlyMemory<byte> start)
+    {
+        StatementReader reader = new(start.Span);
+        reader.Count(LengthMax - PrefixLength);
+        if (reader.U8() > Version)
+        {
+            reader.Bytes(reader.Count(Committee.ChainLengthMax));
+        }
+
+        ReadOnlyMemory<byte> statement = TakeStatement(ref reader, start);
+        return reader.IsFailed ? default : statement;
+    }
+
     private static List<StreamHead> ReadTimestamp(ref StatementReader reader)
     {
         List<StreamHead> heads = [];

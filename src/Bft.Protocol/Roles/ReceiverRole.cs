@@ -2,6 +2,7 @@ using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Receipts;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
 
@@ -203,7 +204,7 @@ public sealed partial class ReceiverRole
 
         ReceivedStream received = _streams.Find(stream)!;
         BufferedBatch buffered = received.Find(sequence)!;
-        if (body.IsEmpty && LetterSources.AppliesTo(Topic))
+        if (body.IsEmpty && (LetterSources.AppliesTo(Topic) || CopySources.AppliesTo(Topic)))
         {
             OnWithheld(from, received, buffered, effects);
             return false;

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Bft.Client;
 using Bft.Configuration;
 
@@ -132,6 +133,36 @@ public sealed class DeadLetterRightsTests : DirectoryTest
 
         Assert.NotEmpty(await ReadAsync(ann, copies));
         await Assert.ThrowsAsync<SubscriptionRefusedException>(() => ReadAsync(Start("ben"), copies));
+    }
+
+    [Fact]
+    public async Task M3_a_later_reader_gets_no_copy_that_another_organisation_has_kept_of_a_removed_topic()
+    {
+        string old = Convert.ToHexString(RandomNumberGenerator.GetBytes(450_000));
+        await Cluster.Connect("admin@globex").Directory.ChangeAsync(
+            edit => edit.SetGroup(new DirectoryGroup("press", ["ann@acme", "ben@acme"])), Limit);
+        await ChangeAsync(edit => edit.KeepUntilDone(Payroll, ["group/press@globex"]));
+        MessageBus ann = Start("ann");
+        await FailAsync(old);
+        string copies = Assert.Single((await ann.Client.GetTopicsAsync("$bft/parked/", "", 10, Limit)).Topics).Topic.Name;
+
+        await ChangeAsync(edit => edit.RemoveTopic(Payroll));
+        await SetReadersAsync("ann", "ben");
+        await ChangeAsync(edit => edit.KeepUntilDone(Payroll, ["group/press@globex"]));
+        MessageBus ben = Start("ben");
+
+        Assert.NotEmpty(await ReadAsync(ann, copies));
+        Assert.Empty(await ReadAsync(ben, copies));
+        await FailAsync("new use");
+        Assert.Contains("new use", Assert.Single(await ReadAsync(ben, copies)), StringComparison.Ordinal);
+        await PublishAsync(ann, "last", topic: Payroll);
+        await ben.ConsumeAsync(Payroll, (_, _) => Task.CompletedTask, new() { Group = "press@globex", StopAfter = 1 }, Limit);
+
+        async Task FailAsync(string text)
+        {
+            await PublishAsync(ann, text, topic: Payroll);
+            await ann.ConsumeAsync(Payroll, (job, _) => job.TermAsync("wrong"), new() { Group = "press@globex", StopAfter = 1 }, Limit);
+        }
     }
 
     [Fact]
