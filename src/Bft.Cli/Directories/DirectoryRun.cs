@@ -159,11 +159,15 @@ internal static class DirectoryRun
     private static async Task ConfirmAsync(Session session, DirectoryEdit edit, TopicInfo[] purged, TopicInfo[] shortened, string word)
     {
         ClusterFile after = edit.Preview();
+        string[] letters = purged.Any(topic => !topic.Topic.Name.StartsWith("dead/", StringComparison.Ordinal))
+            ? ["Dead letters of purged jobs are not deleted, but only the workers that wrote them can then read them."]
+            : [];
         Session.Warn(TerminalText.Lines(
         [
             "This deletes for ever, at all witnesses:",
             .. Some(purged, topic => $"  {Describe(topic)}"),
             .. Some(shortened, topic => $"  {DescribeShortened(topic, after)}"),
+            .. letters,
         ]));
         CommandException.ThrowIf(
             !await Question.AskForAsync(session, $"Type '{word}' to go on:", word),
