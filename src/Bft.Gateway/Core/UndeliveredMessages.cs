@@ -1,6 +1,5 @@
 using Bft.Client;
 using Bft.Protocol.Model;
-using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
