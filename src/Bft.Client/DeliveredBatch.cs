@@ -127,6 +127,7 @@ public sealed class DeliveredBatch
     /// <summary>Makes a receipt for the messages at these positions, or for all that were delivered if none is given.</summary>
     /// <remarks>It hashes the whole batch once. The receipt proves any <see cref="OrderPosition"/> too.</remarks>
     /// <exception cref="SharedChunkException">The receipt would reveal other messages. See <see cref="NeighboursOf"/>.</exception>
+    /// <exception cref="OrderException">The orderers' signatures for the batch's position are lost.</exception>
     /// <exception cref="ArgumentException">The batch has no message at one of the positions.</exception>
     public Receipt ToReceipt(params IReadOnlyCollection<int> positions)
     {

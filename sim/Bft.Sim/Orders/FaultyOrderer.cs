@@ -51,7 +51,13 @@ internal sealed class FaultyOrderer(OrdersRun run, NamedSignatures key, Vices vi
             return;
         }
 
+        bool wasDown = Orderer is null;
         base.Step();
+        if (wasDown && Orderer is not null && Has(Vices.Invents) && Run.Topic.Streams.FindLast(Run.Topic.IsClosed) is { } closed)
+        {
+            base.OnSlots(closed, closed.Batches.Count + closed.Lost + 5, default);
+        }
+
         if (Orderer is null || _last is null || _last.Replacements.Count != Chain.Number || Chain.Charter.IndexOf(Key.PublicKey) < 0)
         {
             return;

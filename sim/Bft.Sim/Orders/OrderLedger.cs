@@ -13,12 +13,14 @@ internal sealed class OrderLedger(OrdersRun run)
     private readonly Dictionary<(OrderVoteKind Kind, int Charter, long Term, long Height), OrderVote> _chosen = [];
     private readonly Dictionary<OrderVote, List<OrdererSignature>> _certified = [];
     private readonly Dictionary<long, List<(StoredStream Stream, int Slot)>> _proofs = []; // correct orderers' records, by final cut
+    private readonly Dictionary<Digest, List<(StoredStream Stream, int Slot)>> _commits = []; // the same, by the cut of their commit
     private readonly Dictionary<StoredStream, int> _scanned = [];
     private readonly Dictionary<StoredStream, int> _ordered = [];
     private readonly List<(Cut Cut, long FinalMs, long Slots)> _cuts = [];
     private readonly List<(StoredStream? Stream, Slot Slot, int Cut)> _positions = [];
     private readonly List<Charter> _charters = [run.Chain.Genesis.Charter];
     private long _scannedVersion;
+    private long _lastFinalTerm;
 
     public ModelViolation? Violation { get; private set; }
 
@@ -36,6 +38,9 @@ internal sealed class OrderLedger(OrdersRun run)
     /// <summary>Whether correct orderers have committed to different cuts at the next height.</summary>
     public bool HasSplitLocks => Signed.AsEnumerable().Reverse().Select(one => one.Cut).OfType<Cut>()
         .TakeWhile(cut => cut.Height > Cuts).DistinctBy(cut => cut.Digest).Skip(1).Any();
+
+    /// <summary>Whether the last vote is the only one of a correct orderer for the next cut.</summary>
+    public bool HasLoneLock => Signed is [.., (var votes, { } cut)] && cut.Height > Cuts && SignersOf(votes.Vote).Count == 1;
 
     public long End => _positions.Count;
 
@@ -82,6 +87,7 @@ internal sealed class OrderLedger(OrdersRun run)
                 foreach (OrderRecord record in stream.Batches[slot].Messages.Select(bytes => OrderRecord.Parse(bytes.Span, run.Chain.Genesis)!))
                 {
                     Add(_proofs, record.Final?.Cut.Height ?? 0, (stream, slot));
+                    Add(_commits, record.Commit?.Cut.Digest ?? default, (stream, slot));
                     foreach (OrderVotes votes in new[] { record.Accept, record.Commit?.Votes }.OfType<OrderVotes>())
                     {
                         Add(_certified, votes.Vote, votes.Signatures[0]);
@@ -153,14 +159,19 @@ internal sealed class OrderLedger(OrdersRun run)
             Fail("one-order", $"A reader at the position {expected} got {slot} as the position {placement.Position}.");
         }
 
-        if (Deliveries % 16 == 0 && placement.ToProof() is var proof
+        if (!placement.HasProof && expected < End && HasProof(_positions[(int)expected].Cut))
+        {
+            Fail("proofs", $"A reader got the position {expected} without its proof, although that is kept.");
+        }
+
+        if (Deliveries % 16 == 0 && placement.HasProof && placement.ToProof() is var proof
             && (proof.Verify(proof.Begin(default, run.Topic.Name, NamedSignatures.Scheme)) is null || proof.Final.Cut.PositionOf(slot) != expected))
         {
             Fail("proofs", $"The proof of the position {expected} does not verify.");
         }
     }
 
-    public void OnSkipped(long expected, long first, long end)
+    public void OnSkipped(long expected, long first, long end, long readingBeganMs)
     {
         if (first != expected || end > End)
         {
@@ -171,21 +182,24 @@ internal sealed class OrderLedger(OrdersRun run)
         Skips += end - first;
         foreach ((StoredStream? stream, Slot slot, int cut) in _positions[(int)first..(int)end])
         {
-            // A proof that came after a later cut may be that of an orderer which has returned from a crash.
-            long laterMs = cut + 1 < Cuts ? _cuts[cut + 1].FinalMs : long.MaxValue;
-            bool hasProof = _proofs.GetValueOrDefault(cut + 1)?.Exists(
-                proof => run.Records.IsKept(proof.Stream, proof.Slot) && proof.Stream.Batches[proof.Slot].CertifiedMs <= laterMs) == true;
-            if (stream is not null && run.Topic.IsKept(stream, (int)slot.Sequence.Value) && (hasProof || !run.HasLostRecords))
+            // The digest in the next final cut proves a cut whose own proof is gone.
+            bool isNamed = IsKept(_commits.GetValueOrDefault(_cuts[cut].Cut.Digest), readingBeganMs)
+                && IsKept(_proofs.GetValueOrDefault(cut + 2), readingBeganMs);
+            if (stream is not null && run.Topic.IsKept(stream, (int)slot.Sequence.Value) && (HasProof(cut) || isNamed))
             {
-                Fail("whole-order", $"A reader skipped from {first} to {end}, although {slot} and its cut {cut + 1} are kept.");
+                Fail("whole-order", $"A reader skipped from {first} to {end}, although {slot} and its cut {cut + 1} are kept"
+                    + (HasProof(cut) ? "." : ", and the next cut names that."));
             }
         }
     }
 
-    public void OnReadToEnd(long position, Cursor head)
+    public void OnReadToEnd(long start, long position, Cursor head)
     {
+        // O7: a reader that has not seen every cut knows only the sum of the closed streams' slots, in which lost ones count too.
+        bool hasSeenAll = start == 0 && _positions.Take((int)Math.Min(position, End)).All(one => HasProof(one.Cut));
+        bool isSumTooHigh = !hasSeenAll && _ordered.Any(one => run.Topic.IsClosed(one.Key) && one.Value > one.Key.Batches.Count);
         HashSet<Slot> read = [.. _positions.Take((int)Math.Min(position, End)).Select(one => one.Slot)];
-        foreach (StoredStream stream in run.Topic.Streams.Where(stream => !run.Topic.IsPurged(stream)))
+        foreach (StoredStream stream in run.Topic.Streams.Where(stream => !run.Topic.IsPurged(stream) && !(isSumTooHigh && run.Topic.IsClosed(stream))))
         {
             if (head.PositionOf(stream.Header.Id).Next is { IsFirst: false } end && !read.Contains(new Slot(stream.Header.Id, end.Preceding)))
             {
@@ -200,6 +214,13 @@ internal sealed class OrderLedger(OrdersRun run)
         lists.TryAdd(key, []);
         lists[key].Add(item);
     }
+
+    private bool IsKept(List<(StoredStream Stream, int Slot)>? records, long certifiedByMs) =>
+        records?.Exists(one => run.Records.IsKept(one.Stream, one.Slot) && one.Stream.Batches[one.Slot].CertifiedMs <= certifiedByMs) == true;
+
+    /// <summary>A proof that came after a later cut may be that of an orderer which has returned from a crash.</summary>
+    private bool HasProof(int cut) =>
+        !run.HasLostRecords || IsKept(_proofs.GetValueOrDefault(cut + 1), cut + 1 < Cuts ? _cuts[cut + 1].FinalMs : long.MaxValue);
 
     private HashSet<PublicKey> SignersOf(OrderVote vote)
     {
@@ -257,11 +278,14 @@ internal sealed class OrderLedger(OrdersRun run)
             Fail("valid-cuts", $"The cut {cut.Height} has a wrong position or purge counter.");
         }
 
+        // O2: nobody can tell lost slots from invented ones, so those may come once leader after leader has failed.
+        bool hasStalled = vote.Term - _lastFinalTerm >= Charter.Orderers.Count - 1;
         foreach (SlotRun slots in cut.Runs)
         {
-            Order(slots);
+            Order(slots, hasStalled);
         }
 
+        _lastFinalTerm = cut.Replacement is null ? vote.Term : 0;
         _cuts.Add((cut, run.NowMs, _ordered.Where(one => one.Key.Header.Incarnation.Counter > cut.PurgedUpTo).Sum(one => one.Value)));
         if (cut.Replacement is { Charter: var next })
         {
@@ -275,13 +299,15 @@ internal sealed class OrderLedger(OrdersRun run)
         }
     }
 
-    private void Order(SlotRun slots)
+    private void Order(SlotRun slots, bool hasStalled)
     {
-        StoredStream stream = run.Topic.Streams[(int)slots.Stream.Incarnation.Counter - 1];
+        StoredStream stream = run.Topic.Streams[(int)(slots.Stream.Incarnation.Counter % Incarnation.EraLength) - 1];
         int first = (int)slots.First.Value;
         int end = (int)slots.End.Value;
-        bool breaksLink = first == 0 && run.Topic.IsKept(stream, 0) && stream.Link is var (target, last) && !IsOrdered(target, last + 1);
-        if (first != _ordered.GetValueOrDefault(stream) || (end > stream.Batches.Count && !run.Topic.IsPurged(stream)) || breaksLink)
+        bool breaksLink = first == 0 && run.Topic.IsKept(stream, 0) && stream.Link is var (target, last)
+            && !IsOrdered(target, Math.Min(last + 1, target.Batches.Count));
+        bool isInvented = end > stream.Batches.Count + stream.Lost && !run.Topic.IsPurged(stream) && !(hasStalled && run.Topic.IsClosed(stream));
+        if (first != _ordered.GetValueOrDefault(stream) || isInvented || breaksLink)
         {
             Fail("valid-cuts", $"The cut {Cuts + 1} has the slots {first} to {end - 1} of the stream {stream.Number}, which may not come now.");
         }

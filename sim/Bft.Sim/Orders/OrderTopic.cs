@@ -19,6 +19,9 @@ internal sealed class StoredStream(StreamHeader header, int number)
 
     public int Floor { get; set; }
 
+    /// <summary>The number of batches that a restore has taken from its end.</summary>
+    public int Lost { get; set; }
+
     public (StoredStream Stream, int Slot)? Link { get; init; }
 
     public Ancestor AncestorOf(int slot) =>
@@ -34,6 +37,10 @@ internal sealed class OrderTopic(Topic name)
 
     public ulong PurgedUpTo { get; private set; }
 
+    public ulong EraStart { get; private set; }
+
+    public ulong ClosedUpTo => Math.Max(1, EraStart) - 1;
+
     /// <summary>Rises with each change, so that a feed that has read all need not look.</summary>
     public long Version { get; set; }
 
@@ -47,18 +54,24 @@ internal sealed class OrderTopic(Topic name)
                 end.Set(stream.Header.Id, new CursorPosition(new Sequence((ulong)stream.Batches.Count)));
             }
 
-            return new TopicEnd(end, []) { PurgedUpTo = PurgedUpTo };
+            return new TopicEnd(end, [])
+            {
+                PurgedUpTo = PurgedUpTo,
+                Closed = Streams.Where(IsClosed).ToDictionary(stream => stream.Header.Id, stream => stream.Header.Incarnation.Counter),
+            };
         }
     }
 
     public bool IsPurged(StoredStream stream) => stream.Header.Incarnation.Counter <= PurgedUpTo;
 
-    public bool IsKept(StoredStream stream, int slot) => !IsPurged(stream) && slot >= stream.Floor;
+    public bool IsKept(StoredStream stream, int slot) => !IsPurged(stream) && slot >= stream.Floor && slot < stream.Batches.Count;
+
+    public bool IsClosed(StoredStream stream) => stream.Header.Incarnation.Counter <= ClosedUpTo;
 
     /// <summary>Begins a stream, which links to its publisher's last one if that has a batch.</summary>
     public StoredStream NewStream(PublicKey publisher, StoredStream? before)
     {
-        StreamHeader header = new(default, publisher, name, new Incarnation((ulong)Streams.Count + 1, 0));
+        StreamHeader header = new(default, publisher, name, new Incarnation(EraStart + (ulong)Streams.Count + 1, 0));
         bool links = before is { Batches.Count: > 0 } && !IsPurged(before);
         Streams.Add(new StoredStream(header, Streams.Count) { Link = links ? (before!, before!.Batches.Count - 1) : null });
         return Streams[^1];
@@ -72,13 +85,26 @@ internal sealed class OrderTopic(Topic name)
 
     public void Delete(StoredStream stream, int floor)
     {
-        stream.Floor = Math.Max(stream.Floor, floor);
+        stream.Floor = Math.Clamp(floor, stream.Floor, stream.Batches.Count);
         Version++;
     }
 
     public void Purge()
     {
-        PurgedUpTo = (ulong)Streams.Count;
+        PurgedUpTo = EraStart + (ulong)Streams.Count;
+        Version++;
+    }
+
+    /// <summary>Closes all streams. Each open one loses up to three of its batches since a time.</summary>
+    public void Restore(Random random, long sinceMs)
+    {
+        foreach (StoredStream stream in Streams.Where(stream => !IsClosed(stream)))
+        {
+            stream.Lost = Math.Min(random.Next(4), stream.Batches.Skip(stream.Floor).Count(batch => batch.CertifiedMs >= sinceMs));
+            stream.Batches.RemoveRange(stream.Batches.Count - stream.Lost, stream.Lost);
+        }
+
+        EraStart += Incarnation.EraLength;
         Version++;
     }
 }
@@ -139,7 +165,8 @@ internal sealed class TopicFeed(OrdersRun run, OrderTopic topic, Line line, Curs
         return null;
     }
 
-    private bool AwaitsLink(StoredStream stream) => stream.Link is var (target, last) && !topic.IsPurged(target) && _next[target.Number] <= last;
+    private bool AwaitsLink(StoredStream stream) =>
+        stream.Link is var (target, last) && !topic.IsPurged(target) && _next[target.Number] < Math.Min(last + 1, target.Batches.Count);
 
     private FeedItem Take(StoredStream stream, int slot)
     {

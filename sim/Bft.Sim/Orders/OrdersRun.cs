@@ -31,6 +31,7 @@ internal sealed class OrdersRun
     private readonly bool _deletes;
     private readonly bool _purges;
     private readonly bool _replaces;
+    private readonly bool _restores;
     private readonly bool _endsInBlackout;
     private long _faultsEndMs = 40_000;
 
@@ -43,6 +44,7 @@ internal sealed class OrdersRun
         _deletes = Random.Next(2) == 0;
         _purges = Random.Next(4) == 0;
         _replaces = Random.Next(3) == 0;
+        _restores = seed % 5 == 0;
         _endsInBlackout = Random.Next(6) == 0;
         PauseMs = Random.Next(3) * 100;
         RefreshMs = Random.Next(2) == 0 ? null : 30_000;
@@ -74,9 +76,11 @@ internal sealed class OrdersRun
 
     public long Crashes { get; set; }
 
+    public long Restores { get; private set; }
+
     public bool HasFaults => NowMs < _faultsEndMs;
 
-    /// <summary>Whether the faults have ended early, at a moment when only a lock that is freed lets the order go on.</summary>
+    /// <summary>Whether the faults have ended early, at a moment when only a lock that is freed or repeated lets the order go on.</summary>
     public bool HasSplitLocks { get; private set; }
 
     public bool IsAnyBehind => Correct.Any(one => one.Orderer?.Frontier.Height < one.Orderer?.Cuts.Height);
@@ -243,9 +247,9 @@ internal sealed class OrdersRun
     private void Publish(int publisher)
     {
         StoredStream? stream = _publishers[publisher];
-        if (stream is null || Topic.IsPurged(stream) || (HasFaults && Random.Next(12) == 0))
+        if (stream is null || Topic.IsPurged(stream) || Topic.IsClosed(stream) || (HasFaults && Random.Next(12) == 0))
         {
-            if (stream is not null && !Topic.IsPurged(stream))
+            if (stream is not null && !Topic.IsPurged(stream) && !Topic.IsClosed(stream))
             {
                 Topic.Add(stream, new StoredBatch(NowMs, [])); // The link follows its target closely.
             }
@@ -288,6 +292,17 @@ internal sealed class OrdersRun
             Topic.Purge();
         }
 
+        if (_restores && IsDue(6))
+        {
+            Restore();
+        }
+        else if (_restores && Ledger.HasLoneLock && Random.Next(40) == 0)
+        {
+            Restore();
+            HasSplitLocks = true;
+            _faultsEndMs = NowMs;
+        }
+
         if (Ledger.HasSplitLocks)
         {
             HasSplitLocks = true;
@@ -297,6 +312,25 @@ internal sealed class OrdersRun
         if (_replaces && _keys.Count < 10 && IsDue(4))
         {
             Wanted = NewCharter(Ledger.Charter.Orderers);
+        }
+    }
+
+    /// <summary>B2: the orderers keep their disks, and all clients start again.</summary>
+    private void Restore()
+    {
+        HasLostRecords = true;
+        Restores++;
+        long sinceMs = NowMs - Random.Next(5000);
+        Topic.Restore(Random, sinceMs);
+        Records.Restore(Random, sinceMs);
+        foreach (SimulatedOrderer orderer in _orderers)
+        {
+            orderer.Crash();
+        }
+
+        foreach (SimulatedReader reader in _readers)
+        {
+            reader.Start(Random.Next(2) * reader.Position, untilEnd: false);
         }
     }
 

@@ -51,6 +51,18 @@ internal class SimulatedOrderer(OrdersRun run, NamedSignatures key)
         }
     }
 
+    public void Crash()
+    {
+        run.Crashes += Orderer is null ? 0 : 1;
+        Orderer = null;
+        _outbox.Clear();
+        _startAtMs = run.Random.Next(2) == 0 ? run.NowMs : run.FaultEnd();
+        if (Stream is { Batches.Count: > 0 } && run.Random.Next(3) > 0)
+        {
+            Stream = run.Records.NewStream(key.PublicKey, run.Random.Next(2) == 0 ? Stream : null);
+        }
+    }
+
     public virtual void Step()
     {
         if (Orderer is null && (run.NowMs < _startAtMs || Line.IsCut))
@@ -106,7 +118,7 @@ internal class SimulatedOrderer(OrdersRun run, NamedSignatures key)
             return;
         }
 
-        if (Stream is null || run.Records.IsPurged(Stream))
+        if (Stream is null || run.Records.IsPurged(Stream) || run.Records.IsClosed(Stream))
         {
             Stream = run.Records.NewStream(key.PublicKey, null);
         }
@@ -123,7 +135,7 @@ internal class SimulatedOrderer(OrdersRun run, NamedSignatures key)
     private Orderer Start()
     {
         IEnumerable<OrderRecord> saved = _disk.Select(bytes => OrderRecord.Parse(bytes, run.Chain.Genesis)!);
-        Orderer orderer = new(run.Chain, key, saved, closedUpTo: 0)
+        Orderer orderer = new(run.Chain, key, saved, run.Topic.ClosedUpTo)
         {
             ApprovesWanted = _approvesAlone,
             PauseMs = run.PauseMs,
@@ -203,17 +215,5 @@ internal class SimulatedOrderer(OrdersRun run, NamedSignatures key)
         }
 
         return !crashes;
-    }
-
-    private void Crash()
-    {
-        run.Crashes += Orderer is null ? 0 : 1;
-        Orderer = null;
-        _outbox.Clear();
-        _startAtMs = run.Random.Next(2) == 0 ? run.NowMs : run.FaultEnd();
-        if (Stream is { Batches.Count: > 0 } && run.Random.Next(3) > 0)
-        {
-            Stream = run.Records.NewStream(key.PublicKey, run.Random.Next(2) == 0 ? Stream : null);
-        }
     }
 }

@@ -23,7 +23,7 @@ internal sealed class SimulatedReader(OrdersRun run) : IOrderHost
 
     public long NowMs => run.NowMs;
 
-    public ulong ClosedUpTo => 0;
+    public ulong ClosedUpTo => run.Topic.ClosedUpTo;
 
     /// <summary>Drops the present reading, as a crash would, and begins another.</summary>
     public void Start(long? position, bool untilEnd)
@@ -72,12 +72,13 @@ internal sealed class SimulatedReader(OrdersRun run) : IOrderHost
     private async Task ReadAsync(long? position, bool untilEnd)
     {
         Position = position ?? 0;
+        long beganMs = NowMs;
         CutReader cuts = _hasTinyLimits ? new(this, run.Chain) { RunsMax = 40, SearchSlack = 2 } : new(this, run.Chain);
         OrderedReader reader = new(this, cuts, _hasTinyLimits ? run.Random.Next(1, 6) : 1000) { EndsAtHead = untilEnd };
         await using (reader.ConfigureAwait(false))
         {
             await reader.OpenAsync(position).ConfigureAwait(false);
-            Position = reader.Position;
+            long start = Position = reader.Position;
             while (await reader.NextAsync().ConfigureAwait(false) is var (item, placement))
             {
                 if (placement is not null)
@@ -86,12 +87,12 @@ internal sealed class SimulatedReader(OrdersRun run) : IOrderHost
                 }
                 else if (item?.Gap is { } gap)
                 {
-                    run.Ledger.OnSkipped(Position, (long)gap.First.Value, (long)gap.Floor.Value);
+                    run.Ledger.OnSkipped(Position, (long)gap.First.Value, (long)gap.Floor.Value, beganMs);
                     Position = (long)gap.Floor.Value;
                 }
             }
 
-            run.Ledger.OnReadToEnd(Position, reader.Head.Positions);
+            run.Ledger.OnReadToEnd(start, Position, reader.Head.Positions);
         }
     }
 

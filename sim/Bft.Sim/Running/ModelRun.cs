@@ -27,7 +27,8 @@ internal sealed record ModelRun(ModelViolation? Violation, (string Name, long Co
     private static ModelRun Of(OrdersRun run) => new(
         run.Ledger.Violation,
         [("crashes", run.Crashes), ("openings", run.Ledger.Openings), ("cuts", run.Ledger.Cuts),
-            ("replacements", run.Ledger.Replacements), ("deliveries", run.Ledger.Deliveries), ("skipped batches", run.Ledger.Skips)]);
+            ("replacements", run.Ledger.Replacements), ("restores", run.Restores),
+            ("deliveries", run.Ledger.Deliveries), ("skipped batches", run.Ledger.Skips)]);
 
     private static ModelRun Of(GroupRun run) => new(
         run.Checkers.Violation,

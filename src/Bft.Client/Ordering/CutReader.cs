@@ -26,6 +26,8 @@ internal sealed class CutReader : IAsyncDisposable
     private IOrderFeed? _feed;
     private Cursor _end;
     private Cut? _last;
+    private Cut? _above; // the lowest final cut that was seen beyond a hole, with or without slots
+    private (Digest Digest, VotedCut? Found) _sought;
     private long _waitingRuns;
     private long _droppedFrom;
     private long _provenEnd;
@@ -36,7 +38,7 @@ internal sealed class CutReader : IAsyncDisposable
     {
         _host = host;
         _end = new Cursor(TopicOf(chain.Genesis.Topic));
-        Cuts = new CutFinder(chain) { IsWanted = cut => IsWanted(cut) || IsWantedEmpty(cut), OnFinal = OnFinal };
+        Cuts = new CutFinder(chain) { IsWanted = cut => IsWanted(cut) || IsWantedEmpty(cut) || IsLowestAbove(cut), OnFinal = OnFinal };
     }
 
     public CutFinder Cuts { get; }
@@ -121,6 +123,8 @@ internal sealed class CutReader : IAsyncDisposable
     private bool IsWanted(Cut cut) => cut.Runs.Count > 0 && cut.End > Next && cut.First < _droppedFrom
         && _waiting.GetValueOrDefault(cut.First)?.Cut.Digest != cut.Digest;
 
+    private bool IsLowestAbove(Cut cut) => cut.First > Next && !(_above?.First > Next && _above.Height <= cut.Height);
+
     private bool IsWantedEmpty(Cut cut) =>
         cut.Runs is [] && cut.First >= Next && _empty.Count < EmptyMax && !_empty.ContainsKey(cut.Digest);
 
@@ -148,6 +152,11 @@ internal sealed class CutReader : IAsyncDisposable
         if (IsWantedEmpty(final.Cut))
         {
             _empty.Add(final.Cut.Digest, final);
+        }
+
+        if (IsLowestAbove(final.Cut))
+        {
+            _above = final.Cut;
         }
 
         if (!IsWanted(final.Cut))
@@ -191,7 +200,18 @@ internal sealed class CutReader : IAsyncDisposable
 #endif
         if (isDeleted)
         {
-            Next = Math.Min(lowest?.Cut.First ?? long.MaxValue, Math.Min(readUpTo, _provenEnd));
+            Cut above = lowest?.Cut ?? Cuts.Top!.Cut;
+            if (_above?.First > Next && _above.Height < above.Height)
+            {
+                above = _above;
+            }
+
+            if (await TryFillHoleAsync(above).ConfigureAwait(false))
+            {
+                return true;
+            }
+
+            Next = Math.Min(above.First, Math.Min(readUpTo, _provenEnd));
             _last = null;
             return true;
         }
@@ -203,6 +223,44 @@ internal sealed class CutReader : IAsyncDisposable
         }
 
         await SearchAsync(isFromEnd: false).ConfigureAwait(false);
+        return true;
+    }
+
+    /// <summary>
+    /// A cut's proof may be lost or late while a commit still has the cut, and the digest in the next final cut then proves it. The
+    /// reader keeps no commits, so it reads the records once more for that digest. Returns false if that was in vain.
+    /// </summary>
+    private async ValueTask<bool> TryFillHoleAsync(Cut above)
+    {
+#if PLANTED
+        if (Planted.Is("order-reader-ignores-digest") || Planted.Is("order-reader-skips-holes"))
+        {
+            return false;
+        }
+#endif
+        if (_sought.Digest != above.Previous)
+        {
+            // Parts of a snapshot may follow the last record with that commit.
+            _sought = (above.Previous, null);
+            await SearchAsync(isFromEnd: false, slotsBefore: SearchSlack).ConfigureAwait(false);
+            return true;
+        }
+
+        if (_sought.Found is not { } found)
+        {
+            return false;
+        }
+
+        _sought.Found = null;
+        if (found.Cut.Runs is [])
+        {
+            _above = found.Cut;
+        }
+        else
+        {
+            OnFinal(found with { Votes = new OrderVotes(found.Votes.Vote, []) });
+        }
+
         return true;
     }
 
@@ -218,6 +276,10 @@ internal sealed class CutReader : IAsyncDisposable
             {
                 position = record.Final?.Cut.First;
                 OnRecord?.Invoke(item.Stream.Publisher, record);
+                if (record.Commit?.Cut.Digest == _sought.Digest)
+                {
+                    _sought.Found = record.Commit;
+                }
             }
         }
 
@@ -229,7 +291,7 @@ internal sealed class CutReader : IAsyncDisposable
         return position;
     }
 
-    private async Task SearchAsync(bool isFromEnd)
+    private async Task SearchAsync(bool isFromEnd, ulong slotsBefore = 0)
     {
         await DisposeAsync().ConfigureAwait(false);
         _feed = null;
@@ -266,7 +328,7 @@ internal sealed class CutReader : IAsyncDisposable
         Cursor start = new(_end.Topic);
         foreach ((StreamId stream, (ulong low, _)) in ranges)
         {
-            start.Set(stream, new CursorPosition(new Sequence(low)));
+            start.Set(stream, new CursorPosition(new Sequence(low - Math.Min(low, slotsBefore))));
         }
 
         _unread.Clear();

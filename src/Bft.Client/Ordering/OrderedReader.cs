@@ -7,6 +7,16 @@ namespace Bft.Client;
 /// <summary>A batch's position, with the cut that proves it.</summary>
 internal sealed record Placement(CharterChain Chain, VotedCut Cut, long Position)
 {
+    private readonly VotedCut _cut = Cut;
+
+    public bool HasProof => _cut.HasVotes;
+
+    /// <exception cref="OrderException">The votes are lost, so no receipt or export can show the position.</exception>
+    public VotedCut Cut => HasProof ? _cut : throw new OrderException(
+        Chain.Genesis.Topic,
+        $"the orderers' signatures for the position {Position} are lost, so no file can prove it. Read the topic without its order "
+        + "for a receipt, or export it with --no-order.");
+
     /// <summary>A cursor treats the order as one stream, whose slots are the positions.</summary>
     public Slot CursorSlot => new(new StreamId(Chain.Genesis.Id), new Sequence((ulong)Position));
 

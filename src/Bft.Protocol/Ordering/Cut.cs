@@ -140,6 +140,9 @@ internal sealed record VotedCut(Cut Cut, OrderVotes Votes)
 {
     public int Length => Cut.Length + Votes.Length;
 
+    /// <summary>O7: false for a final cut that only the digest in the next one proves.</summary>
+    public bool HasVotes => Votes.Signatures.Count > 0;
+
     public static VotedCut Read(ref StatementReader reader, OrderGenesis order)
     {
         Cut cut = Cut.Read(ref reader, order);

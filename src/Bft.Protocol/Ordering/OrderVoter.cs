@@ -15,6 +15,7 @@ internal sealed class OrderVoter(OrderRecord own, ISigner signer, OrderLog log, 
     private readonly VotedCut?[] _locks = new VotedCut?[Charter.OrderersMax];
     private readonly LatestVotes _accepts = new();
     private long? _openedTerm;
+    private (long Height, int Terms) _failed;
 
     /// <summary>The fields of the orderer's record that this class decides.</summary>
     public OrderRecord Own { get; private set; } = own;
@@ -111,7 +112,17 @@ internal sealed class OrderVoter(OrderRecord own, ISigner signer, OrderLog log, 
             CallForNextTerm();
         }
 
+        long before = Own.Term;
         EnterTerm();
+        if (_failed.Height != log.Cuts.Height)
+        {
+            _failed = (log.Cuts.Height, 0);
+        }
+        else if (hasWork && Own.Term > before)
+        {
+            _failed.Terms++;
+        }
+
         if (!IsMember || !log.IsCurrent)
         {
             return null;
@@ -225,9 +236,24 @@ internal sealed class OrderVoter(OrderRecord own, ISigner signer, OrderLog log, 
     private bool IsValid(Cut cut, bool isOpening)
     {
         // An opening may repeat a lock on slots that this orderer can never see.
-        ulong lostUpTo = isOpening ? Math.Max(backlog.PurgedUpTo, ClosedUpTo) : 0;
+        ulong lostUpTo = isOpening ? Math.Max(backlog.PurgedUpTo, MayBeLock(cut) ? ClosedUpTo : 0) : 0;
         return cut.Height == log.Frontier.Height + 1 && backlog.Allows(cut, log.Frontier, lostUpTo) && log.Follows(cut)
             && (isOpening || HasEffect(cut)) && (cut.Replacement is not { } next || IsApproved(next));
+    }
+
+    /// <summary>O2: tells whether a correct orderer may have seen a cut's slots before a restore has lost them.</summary>
+    /// <remarks>
+    /// One orderer's lock looks like a faulty one's invention. But the order cannot go on without that orderer while another
+    /// is down, so its word is enough once every leader has failed.
+    /// </remarks>
+    private bool MayBeLock(Cut cut)
+    {
+        bool hasStalled = _failed.Terms >= _chain.Charter.Orderers.Count;
+#if PLANTED
+        hasStalled = Planted.Is("order-opens-with-unseen") || (hasStalled && !Planted.Is("order-lost-lock-holds"));
+#endif
+        return hasStalled || Own.Commit?.Cut.Digest == cut.Digest || Own.Opening?.Vote.Subject == cut.Digest
+            || _locks.Count(locked => locked?.Cut.Digest == cut.Digest) >= _chain.Charter.OneCorrect;
     }
 
     /// <summary>Each cut costs every orderer a record, and a leader without work is never replaced.</summary>

@@ -634,6 +634,34 @@ public sealed class OrderTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task O7_a_reader_takes_a_cut_that_only_the_next_final_cut_proves()
+    {
+        await using Running running = await BeginAsync(["a@acme", "b@acme", "c@acme", "d@acme"], runningCount: 0);
+        await WriteJunkAsync(_orderers["a@acme"], 10);
+        await ChangeAsync(edit => edit.PurgeTopic(BuiltInTopics.Order + Bids));
+        await using Publisher bids = await Listed.OpenPublisherAsync(Bids, null, Token);
+        StreamHeader stream = (await bids.PublishAsync("first"u8.ToArray(), Token)).Batch.Header;
+        await bids.PublishAsync("second"u8.ToArray(), Token);
+
+        CharterChain chain = new(await OrderHost.FindAsync(Listed, new Topic(Bids), Token), Crypto.Ed25519.Instance);
+        Frontier one = new Frontier(chain.Genesis.Id).Extend([new SlotRun(stream, new Sequence(0), new Sequence(1))], 0, null);
+        Cut two = one.Extend([new SlotRun(stream, new Sequence(1), new Sequence(2))], 0, null).Cut!;
+        await using Publisher records = await _orderers["b@acme"].OpenPublisherAsync(BuiltInTopics.Order + Bids, null, Token);
+        await records.PublishAsync(new OrderRecord(chain.Genesis.Id) { Commit = Signed(one.Cut!, "b@acme") }.Encode(), Token);
+        await records.PublishAsync(new OrderRecord(chain.Genesis.Id) { Final = Signed(two, "a@acme", "c@acme", "d@acme") }.Encode(), Token);
+
+        Assert.Equal(["first", "second"], await ReadAsync(Listed, Bids, InOrder));
+        await Assert.ThrowsAsync<OrderException>(() => new TopicExport(Listed).WriteAsync(Bids, Stream.Null, new() { Ordered = true }, Token));
+
+        VotedCut Signed(Cut cut, params string[] names)
+        {
+            OrderVote vote = new(OrderVoteKind.Commit, 0, 0, cut.Height, cut.Digest);
+            IEnumerable<OrdererSignature> signatures = names.Select(name => chain.Sign(vote, _orderers[name].Options.Identity!).Signatures[0]);
+            return new VotedCut(cut, new OrderVotes(vote, []).With(signatures));
+        }
+    }
+
+    [Fact]
     public async Task O11_an_orderer_works_for_another_owner_from_its_acceptance_to_its_refusal()
     {
         await using Running running = await BeginAsync(["a@acme"], runningCount: 0);

@@ -43,14 +43,42 @@ public sealed class OrderRuleTests
     }
 
     [Theory]
-    [InlineData(0UL, false)]
-    [InlineData(7UL, true)]
-    public void O2_O4_an_opening_may_have_unseen_slots_only_of_a_closed_stream(ulong closedUpTo, bool accepts)
+    [InlineData(0UL, 2, false)]
+    [InlineData(7UL, 0, false)]
+    [InlineData(7UL, 1, false)]
+    [InlineData(7UL, 2, true)]
+    public void O2_O4_an_opening_may_have_unseen_slots_only_of_a_closed_stream_and_a_correct_lock(ulong closedUpTo, int locks, bool accepts)
     {
         Orderer orderer = new(First, Keys[1], [], closedUpTo);
-        OrderRecord opening = new(First.Genesis.Id) { Proposal = orderer.Frontier.Extend([RunOf(7, 3)], 0, null).Cut };
+        Cut cut = orderer.Frontier.Extend([RunOf(7, 3)], 0, null).Cut!;
+        foreach (Ed25519Signer key in Keys.Skip(2).Take(locks))
+        {
+            OrderRecord locked = new(First.Genesis.Id) { Commit = new VotedCut(cut, First.Sign(Sign(First, cut).Votes.Vote, key)) };
+            Assert.Equal(0, orderer.OnRecords(key.PublicKey, default, [locked.Encode()]));
+        }
 
-        Assert.Equal(0, orderer.OnRecords(Keys[0].PublicKey, default, [opening.Encode()]));
+        Assert.Equal(0, orderer.OnRecords(Keys[0].PublicKey, default, [new OrderRecord(First.Genesis.Id) { Proposal = cut }.Encode()]));
+        Assert.Equal(accepts, orderer.Step(0).Publish is [{ Accept: not null }]);
+    }
+
+    [Theory]
+    [InlineData(3, false)]
+    [InlineData(4, true)]
+    public void O2_one_lock_on_lost_slots_is_repeated_once_every_leader_has_failed(int terms, bool accepts)
+    {
+        Orderer orderer = new(First, Keys[1], [], closedUpTo: 7);
+        orderer.OnSlots(RunOf(8, 1).Stream, new Sequence(1), default, 0);
+        for (int term = 1; term <= terms; term++)
+        {
+            byte[] call = new OrderRecord(First.Genesis.Id) { Call = term }.Encode();
+            orderer.OnRecords(Keys[2].PublicKey, default, [call]);
+            orderer.OnRecords(Keys[3].PublicKey, default, [call]);
+            orderer.Step(0);
+        }
+
+        OrderRecord opening = new(First.Genesis.Id) { Term = terms, Proposal = orderer.Frontier.Extend([RunOf(7, 3)], 0, null).Cut };
+        orderer.OnRecords(orderer.Leader, default, [opening.Encode()]);
+
         Assert.Equal(accepts, orderer.Step(0).Publish is [{ Accept: not null }]);
     }
 
