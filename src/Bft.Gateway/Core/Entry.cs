@@ -11,6 +11,7 @@ namespace Bft.Gateway;
 /// <summary>A verified message, copied once for all clients that get it.</summary>
 internal sealed class Entry : IRetainedMessage
 {
+    public const string TooLarge = "TooLarge";
     public const string RetainHeader = "mqtt-retain";
     public const string ExchangeHeader = "amqp-exchange";
     public const string RoutingKeyHeader = "amqp-key";
@@ -198,7 +199,7 @@ internal sealed class Entry : IRetainedMessage
 
         ReceivedMessage? received = bus.Decode(delivery);
         string? error = delivery.Error != DecodeError.None ? delivery.Error.ToString()
-            : received is { IsLarge: true } ? "TooLarge"
+            : received is { IsLarge: true } ? TooLarge
             : received?.Error?.Kind.ToString();
         Message message = received is not null && error is null
             ? PlainOf(received, delivery.Message)

@@ -15,6 +15,9 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
     private const string GapAdvice = "Retention or a restore has taken messages that this reader has not read. "
         + "To go on without them, POST /cursors/NAME?acceptGaps, or read with the parameter allowGaps.";
 
+    private const string LargeAdvice = "The next message is large, and an event stream cannot carry it. Read it as a job or with "
+        + "`bft subscribe`. To go on without its content, read with the parameter allowGaps.";
+
     private const int BytesPerFlush = 64 * 1024;
 
     /// <summary>One pass looks at this many messages at most, because it holds the lock.</summary>
@@ -26,6 +29,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
     private readonly List<(Entry? Entry, string? Id, SlotsSkipped? Gap)> _events = []; // bound: StepsPerPass, and the topic's streams
     private bool _hasMovedSinceId;
     private bool _isAtGap; // The reader has passed the gap, so the client must get no further id.
+    private Entry? _large; // The reader has passed this too.
     private ulong _purgedUpTo;
 
     /// <summary>Runs until the client leaves or loses its right, the gateway stops, or a gap ends the stream.</summary>
@@ -53,9 +57,14 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
             long flushedAt = 0, idAt = 0;
             while (!start.Feed.IsBarred && hub.Access.Renew(user) is { } present && present.MayRead(start.Feed.Topic))
             {
-                Take(start.Feed, reader, source, present);
+                Take(start, reader, source, present);
                 WriteEvents();
-                if (_isAtGap)
+                if (_large is not null)
+                {
+                    WriteLarge(_large);
+                }
+
+                if (_isAtGap || _large is not null)
                 {
                     await source.FirstSaved.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                     return;
@@ -97,8 +106,9 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
         }
     }
 
-    private void Take(TopicFeed feed, FeedReader reader, EventIds.Source source, User present)
+    private void Take(Start start, FeedReader reader, EventIds.Source source, User present)
     {
+        TopicFeed feed = start.Feed;
         using (hub.StateLock.Enter())
         {
             if (_purgedUpTo != feed.PurgedUpTo)
@@ -116,10 +126,17 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
                     return;
                 }
 
+                // An id beyond the first part would let the witnesses delete that part.
+                bool isWanted = filter?.Matches(entry.Message.Subject) != false && !User.Withholds(present.Read, entry);
+                if (isWanted && start.StopsAtLarge && (entry.IsPart || (entry.Error == Entry.TooLarge && !entry.IsHidden(hub.Time))))
+                {
+                    _large = entry;
+                    return;
+                }
+
                 source.OnMoved(entry.Position.Stream);
                 _hasMovedSinceId = true;
-                if (!entry.IsHidden(hub.Time) && filter?.Matches(entry.Message.Subject) != false
-                    && !User.Withholds(present.Read, entry))
+                if (isWanted && !entry.IsHidden(hub.Time))
                 {
                     _events.Add((entry, source.Current(), null));
                     (bytes, _hasMovedSinceId) = (bytes + entry.Bytes, _events[^1].Id is null);
@@ -180,6 +197,14 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
         }
     });
 
+    private void WriteLarge(Entry entry) => WriteEvent("event: large\n", fields =>
+    {
+        fields.WriteString("event", "large");
+        MessageJson.WritePublisher(fields, entry.Publisher, hub.Client.Cluster.NameOf(entry.Publisher));
+        MessageJson.WritePosition(fields, entry.Position);
+        fields.WriteString("detail", LargeAdvice);
+    });
+
     private void WriteMessage(Entry entry, string? id)
     {
         hub.Monitoring.OnDelivered();
@@ -208,6 +233,9 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
     {
         /// <summary>Whether the stream ends where unread messages are gone.</summary>
         public bool StopsAtGap { get; init; }
+
+        /// <summary>Whether it ends before a large message, which its cursor would otherwise mark as read.</summary>
+        public bool StopsAtLarge { get; init; }
 
         public ulong PurgedUpTo { get; } = Feed.PurgedUpTo;
     }

@@ -243,6 +243,6 @@ internal sealed class EventStreams(Hub hub)
         bool stopsAtGap = !request.Flag("allowGaps") && (known is not null || request.Text("cursor") is not null);
         return isReset && !IsEventSource(request)
             ? throw new Problem(410, "The event id is unknown. Start again without it, or use a cursor.")
-            : new(feed, known ?? fresh, isReset) { StopsAtGap = stopsAtGap };
+            : new(feed, known ?? fresh, isReset) { StopsAtGap = stopsAtGap, StopsAtLarge = stopsAtGap && request.Text("cursor") is not null };
     }
 }

@@ -57,6 +57,11 @@ internal sealed class Mailboxes(Hub hub)
         Message request = http.Request.Message(body);
         SendOptions options = new() { MsgId = http.Request.Id(user) };
         ReceivedMessage answer = await hub.Bus.RequestAsync(responder, request, http.Request.Timeout(), options, cancellationToken);
+        if (answer.IsLarge)
+        {
+            throw new Problem(502, "The responder has answered with a large message, which a request cannot return.");
+        }
+
         await http.AnswerAsync(fields => MessageJson.WriteReceived(fields, answer));
     }
 
@@ -98,11 +103,17 @@ internal sealed class Mailboxes(Hub hub)
         }
 
         _ = message is null ? null : Open(hub.Access.Renew(user) ?? throw Problem.Revoked);
+        if (message?.Error is { Kind: MessageErrorKind.IncompleteParts } incomplete && !http.Request.Flag("allowGaps"))
+        {
+            throw new Problem(409, $"The oldest message stays unread. {incomplete.Description} "
+                + "To give it up, get it with GET /inbox?allowGaps, and acknowledge it.");
+        }
+
         http.Response.StatusCode = message is null ? StatusCodes.Status204NoContent : StatusCodes.Status200OK;
-        await (message is null ? Task.CompletedTask : http.AnswerAsync(fields =>
+        await (message is null ? Task.CompletedTask : http.AnswerInPiecesAsync(fields =>
         {
             fields.WriteString("ack", $"/inbox/{message.Position}");
-            MessageJson.WriteReceived(fields, message);
+            return http.WriteReceivedAsync(fields, message);
         }));
     }
 

@@ -155,7 +155,7 @@ internal sealed class Queues(Hub hub)
     private async Task AnswerAsync(HttpContext http, (string Id, Job Job)[] jobs)
     {
         http.Response.StatusCode = jobs.Length == 0 ? StatusCodes.Status204NoContent : StatusCodes.Status200OK;
-        await (jobs.Length == 0 ? Task.CompletedTask : http.AnswerAsync(fields =>
+        await (jobs.Length == 0 ? Task.CompletedTask : http.AnswerInPiecesAsync(async fields =>
         {
             fields.WriteStartArray("jobs");
             foreach ((string id, Job job) in jobs)
@@ -165,12 +165,21 @@ internal sealed class Queues(Hub hub)
                 fields.WriteString("ack", $"/jobs/{id}/ack");
                 fields.WriteString("nak", $"/jobs/{id}/nak");
                 fields.WriteString("job", id);
-                MessageJson.WriteReceived(fields, job);
+                await http.WriteReceivedAsync(fields, job, ExtendAll);
                 fields.WriteEndObject();
             }
 
             fields.WriteEndArray();
         }));
+
+        // The worker can begin none of the jobs before it has the whole answer.
+        void ExtendAll()
+        {
+            foreach ((_, Job job) in jobs)
+            {
+                job.ReportProgress();
+            }
+        }
     }
 
     private Member Rent(Topic topic, string group, TimeSpan? ackWait, int? maxDeliver)

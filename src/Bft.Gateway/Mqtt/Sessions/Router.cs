@@ -120,7 +120,7 @@ internal sealed class Router(Hub hub)
 
         if (outgoing is not null && queue.IsSaved)
         {
-            hub.Undelivered.Keep(queue.Key, entry, entry.Error ?? "TooLarge");
+            hub.Undelivered.Keep(queue.Key, entry, entry.Error ?? Entry.TooLarge);
         }
 
         return null;
