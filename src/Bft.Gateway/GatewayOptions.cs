@@ -55,6 +55,9 @@ internal sealed record GatewayOptions
     /// <summary>Whether a message that cannot be passed on counts as done, including those that earlier runs have kept.</summary>
     public bool DiscardsUndelivered { get; init; }
 
+    /// <summary>Whether the start gives up what MQTT sessions hold of topics that are not served, and is not refused.</summary>
+    public bool DiscardsUnserved { get; init; }
+
     /// <summary>The TLS certificate of all listeners with its key, followed by its chain. Null means no TLS.</summary>
     public X509Certificate2Collection? Certificates { get; init; }
 

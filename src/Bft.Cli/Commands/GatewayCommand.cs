@@ -72,6 +72,11 @@ internal static class GatewayCommand
         Description = "Serve AMQP queues and HTTP workers although a topic's retention can delete messages that still wait.",
     };
 
+    private static readonly Option<bool> DiscardUnserved = new("--discard-unserved")
+    {
+        Description = "Give up the messages that wait for MQTT sessions in topics which this gateway no longer serves.",
+    };
+
     private static readonly Option<bool> DiscardUndelivered = new("--discard-undelivered")
     {
         Description = "Give up the messages that queues and durable sessions cannot get, such as those that are too large or do not open.",
@@ -97,7 +102,7 @@ internal static class GatewayCommand
         Takes =
         [
             Options.Cluster, Options.Identity, Mqtt, Http, Amqp, Topics, Root, Public, VirtualHostOption.Option, Users,
-            DashboardCommand.AnyLocalUser, RetentionLoss, DiscardUndelivered,
+            DashboardCommand.AnyLocalUser, RetentionLoss, DiscardUndelivered, DiscardUnserved,
             Certificate, Key, NoTls, Origins, Limit, NoPublisher, NoPublisherHeader, Standby, ReplaceState,
             NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, .. HostOptions.OfClient,
             new Subcommand("password", "Read a password from standard input, and print its hash for the users file.", HashAsync)
@@ -178,6 +183,7 @@ internal static class GatewayCommand
             AllowsAnyLocalUser = session.Get(DashboardCommand.AnyLocalUser),
             AllowsRetentionLoss = session.Get(RetentionLoss),
             DiscardsUndelivered = session.Get(DiscardUndelivered),
+            DiscardsUnserved = session.Get(DiscardUnserved),
             AllowsPlaintext = session.Get(NoTls),
             Collector = HostOptions.CollectorOf(session),
             Log = new StreamWriter(StandardOutput.Open(), bufferSize: 32 * 1024),

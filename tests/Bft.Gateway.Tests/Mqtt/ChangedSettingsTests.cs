@@ -89,6 +89,50 @@ public sealed class ChangedSettingsTests(GatewayCluster cluster) : IDisposable
         Assert.Equal(["waiting"], await back.TakeAsync(1));
     }
 
+    [Theory]
+    [InlineData(128 << 20, false)]
+    [InlineData(128 << 20, true)]
+    [InlineData(1024, false)] // The session has only a position.
+    [InlineData(1024, true)]
+    public async Task A_start_without_a_topic_takes_its_messages_from_a_session_only_if_asked_to(int queuedBytes, bool discards)
+    {
+        Topic[] more = [_extra];
+        bool isAsked = false;
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with
+        {
+            Topics = [.. options.Topics, .. more],
+            Limits = new() { QueuedBytes = queuedBytes },
+            DiscardsUnserved = isAsked,
+        });
+        using (RawMqtt reader = await gateway.ConnectAsync("reader", isDurable: true))
+        {
+            await reader.SubscribeAsync("+/a");
+        }
+
+        using (RawMqtt writer = await gateway.ConnectAsync("writer"))
+        {
+            await writer.PublishAsync(RawMqtt.Publish($"{_extra}/a", "one"));
+            await writer.PublishAsync(RawMqtt.Publish($"{_extra}/a", "two", id: 2));
+        }
+
+        more = [];
+        GatewayException refusal = await Assert.ThrowsAsync<GatewayException>(gateway.RestartAsync);
+        Assert.Contains(_extra.Name, refusal.Message, StringComparison.Ordinal);
+        isAsked = discards;
+        more = discards ? [] : [_extra];
+        await gateway.StartAsync();
+
+        using RawMqtt back = await gateway.ConnectAsync("reader", isDurable: true);
+        Assert.True(back.Answer.IsSessionPresent);
+        if (!discards)
+        {
+            Assert.Equal(["one", "two"], await back.TakeAsync(2));
+        }
+
+        await gateway.PublishAsOtherAsync(Of("a", "later"));
+        Assert.Equal(["later"], await back.TakeAsync(1));
+    }
+
     [Fact]
     public async Task A_retained_message_whose_name_a_new_topic_takes_is_reported_and_stays_on_disk()
     {

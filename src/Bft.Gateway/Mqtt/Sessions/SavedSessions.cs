@@ -6,6 +6,7 @@ using Bft.Protocol.Receiving;
 namespace Bft.Gateway;
 
 /// <summary>Restores the MQTT sessions with their filters, groups and queues.</summary>
+/// <remarks>Nothing is committed before all is restored, so a start that is refused leaves the state as it was.</remarks>
 internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
 {
     private readonly Hub _hub = router.Hub;
@@ -74,10 +75,17 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
                 return;
             }
 
-            if (messages.GetValueOrDefault(saved.Message).Entry is not { Name: not null } entry)
+            if (messages.GetValueOrDefault(saved.Message).Entry is not { } entry)
             {
                 queue.OnGap();
-                throw new FormatException("Its message is lost, or has no name at this gateway now.");
+                throw new FormatException("Its message is lost.");
+            }
+
+            if (entry.Name is null)
+            {
+                GiveUpUnserved(entry.Topic);
+                _hub.State.Put(Outgoing.Kind, key, null);
+                return;
             }
 
             queue.Return(Outgoing.Restore(queue, entry, number, saved));
@@ -120,7 +128,28 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
             return queue.FallBehind(feed, position);
         }
 
-        queue.OnGap(); // The gateway no longer serves the topic.
+        if (_hub.Names.Serves(position.Topic))
+        {
+            queue.OnGap(); // The key may no longer read the topic.
+        }
+        else
+        {
+            GiveUpUnserved(position.Topic);
+        }
+
         return null;
+    }
+
+    /// <exception cref="GatewayException">Nobody has asked for the loss.</exception>
+    private void GiveUpUnserved(Topic topic)
+    {
+        if (!_hub.Options.DiscardsUnserved && !_hub.Directory.IsRemoved(topic))
+        {
+            throw new GatewayException(
+                $"MQTT sessions wait for messages of the topic '{topic}', which this gateway would not serve under their names. "
+                + "Start with the --topic and --root of the last run, or give those messages up with --discard-unserved.");
+        }
+
+        _hub.Monitoring.OnDropped(topic, "it waited for a session, and the gateway no longer serves its name.");
     }
 }
