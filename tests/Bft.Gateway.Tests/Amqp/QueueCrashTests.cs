@@ -52,6 +52,38 @@ public sealed class QueueCrashTests
         }
     }
 
+    [Theory]
+    [InlineData("x-max-length", 2, true)]
+    [InlineData("x-max-length", 2, false)]
+    [InlineData("x-max-length-bytes", 20, true)]
+    [InlineData("x-max-length-bytes", 20, false)]
+    public void Unacknowledged_messages_outlive_a_crash_until_new_ones_alone_exceed_the_limit(string limit, int value, bool isSaved)
+    {
+        SimulatedHost simulated = new(new(1), new()) { Dropped = [] };
+        MessageQueue queue = simulated.Declare("q", (limit, FieldValue.Of(value)));
+        simulated.Commit();
+        simulated.Fill("q", 2, bodyBytes: 10);
+        queue.OnDelivered(queue.Store.Peek()!, needsAck: true);
+        queue.OnDelivered(queue.Store.Peek()!, needsAck: true);
+        simulated.Fill("q", 2, bodyBytes: 10);
+        if (isSaved)
+        {
+            simulated.Commit();
+        }
+
+        simulated.Start();
+        Assert.Equal(4, ReadyAfter(0));
+        Assert.Equal(6, ReadyAfter(2));
+        Assert.Equal(2, ReadyAfter(1));
+
+        long ReadyAfter(int more)
+        {
+            simulated.Fill("q", more, bodyBytes: 10);
+            simulated.Settle();
+            return simulated.Host.Topology.FindQueue("q")!.Store.Ready;
+        }
+    }
+
     [Fact]
     public void A_burst_between_two_commits_cannot_outgrow_the_retention_of_the_state()
     {

@@ -23,6 +23,7 @@ internal sealed class MessageQueue : Declaration
         Settings = settings;
         Owner = owner;
         Store = new MessageStore(host, number, settings.IsDurable);
+        Limit = new LengthLimit(host, Store, settings);
         Consumers = new Consumers(settings.HasSingleConsumer);
         DeadLetters = new DeadLetters(host, this);
         Delayed = new DelayedJobs(host, this);
@@ -37,6 +38,8 @@ internal sealed class MessageQueue : Declaration
     public ConnectionState? Owner { get; }
 
     public MessageStore Store { get; }
+
+    public LengthLimit Limit { get; }
 
     public Consumers Consumers { get; }
 
@@ -68,8 +71,6 @@ internal sealed class MessageQueue : Declaration
     /// <summary>How many messages wait once the first is taken. The expired ones right behind it go with it.</summary>
     /// <remarks>It looks only one page ahead, because looking decodes the pages.</remarks>
     public long ReadyAfterHead => Store.Ready - 1 - Store.Waiting.Skip(1).Take(Page.MessagesMax).TakeWhile(IsDead).Count();
-
-    private bool IsTooLong => Store.Ready > Settings.LengthMax || Store.ReadyBytes > Settings.BytesMax;
 
     /// <summary>Tells whether a message just joins the end of this queue, whatever it holds and whoever comes or goes.</summary>
     public bool SimplyAppends(Content content) => Owner is null && content.TimeToLiveMs != 0
@@ -105,6 +106,7 @@ internal sealed class MessageQueue : Declaration
             Store.Attach(message, content);
         }
 
+        Limit.OnArrived(message);
         _unsaved?.SaveIfNeeded();
         if (isRejected)
         {
@@ -389,7 +391,7 @@ internal sealed class MessageQueue : Declaration
 
     private bool DropOverflow()
     {
-        bool drops = Settings.Overflow == Overflow.DropHead && IsTooLong && !_clock.IsStopped;
+        bool drops = Limit.MustDrop && !_clock.IsStopped;
         if (drops)
         {
             DeadLetters.Add(Store.Peek()!, DeathCause.TooLong);

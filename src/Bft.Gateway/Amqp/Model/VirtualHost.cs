@@ -64,6 +64,11 @@ internal sealed class VirtualHost
         LargeBodies = new LargeBodies(this);
         SavedTopology.Restore(this);
         HasCrashed = !Saved.IsClean;
+        foreach (MessageQueue queue in Topology.AllQueues)
+        {
+            queue.Limit.OnRestored();
+        }
+
         Saved.Mark(Saved.HasPosition, isClean: false);
     }
 
