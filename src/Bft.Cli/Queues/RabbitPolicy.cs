@@ -26,6 +26,7 @@ internal sealed class RabbitPolicy
     ];
 
     /// <summary>These tune how RabbitMQ stores and replicates, and no message is lost without them.</summary>
+    /// <remarks>That holds for dead-letter-strategy only with its default, so <see cref="OnApplied"/> checks the value.</remarks>
     private static readonly string[] WithoutEffect =
     [
         .. NotForClassic.Concat(NotForQuorum).Where(key => key != "delivery-limit"),
@@ -98,6 +99,11 @@ internal sealed class RabbitPolicy
         {
             Entry.Veto = $"A gateway has nothing like its key '{WireText.ToUnicode(key)}'. "
                 + "If you can do without that, remove the key from the file.";
+        }
+
+        if (QueueSettings.WhyUnsupported(Settings["dead-letter-strategy"]) is { } why)
+        {
+            Entry.Veto = $"Its key 'dead-letter-strategy' cannot apply: {why}.";
         }
 
         static bool IsUnknown(string key) =>

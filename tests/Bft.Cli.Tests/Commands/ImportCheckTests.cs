@@ -30,6 +30,9 @@ public sealed class ImportCheckTests
     [Theory]
     [InlineData(Queue + """, "policies":[{"name":"p","pattern":"q","definition":{"federation-upstream":"u"}}]""", "'federation-upstream'")]
     [InlineData(Queue + """, "policies":[{"name":"p","pattern":"[[:alpha:]]","definition":{"expires":5}}]""", "Its pattern")]
+    [InlineData(
+        Quorum + """, "policies":[{"name":"p","pattern":"q","definition":{"dead-letter-strategy":"at-least-once"}}]""",
+        "only at-most-once")]
     [InlineData(Queue + """, "policies":[{"name":"p","pattern":"q++","definition":{"expires":5}}]""", "Its pattern")]
     [InlineData(Queue + """, "policies":[{"name":"p","pattern":"q","definition":{"max-length":"5"}}]""", "x-max-length")]
     [InlineData(Quorum + """, "policies":[{"name":"p","pattern":"q","definition":{"delivery-limit":"5"}}]""", "x-delivery-limit")]
@@ -57,6 +60,16 @@ public sealed class ImportCheckTests
         Assert.Equal(10, result.ExitCode);
         Assert.Contains(reason, result.Output, StringComparison.Ordinal);
         Assert.Contains("nothing would be imported", result.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_queue_that_asks_for_dead_letters_at_least_once_is_not_imported()
+    {
+        BftResult result = await CheckAsync(
+            """ "queues":[{"name":"q","type":"quorum","arguments":{"x-dead-letter-strategy":"at-least-once"}}] """);
+
+        Assert.Equal(10, result.ExitCode);
+        Assert.Contains("only at-most-once", result.Output + result.Error, StringComparison.Ordinal);
     }
 
     [Theory]

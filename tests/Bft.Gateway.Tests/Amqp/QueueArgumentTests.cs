@@ -7,6 +7,19 @@ namespace Bft.Gateway.Tests.Amqp;
 public sealed class QueueArgumentTests(GatewayCluster cluster)
 {
     [Fact]
+    public async Task A_dead_letter_strategy_that_the_gateway_does_not_keep_is_refused()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());
+        using RawAmqp client = await gateway.OpenAmqpAsync();
+        await client.DeclareAsync("usual", ("x-queue-type", "quorum"), ("x-dead-letter-strategy", "at-most-once"));
+        Table arguments = [("x-queue-type", "quorum"), ("x-dead-letter-strategy", "at-least-once")];
+
+        await client.SendAsync(1, new Command("queue.declare", ("queue", "safe"), ("durable", true), ("arguments", arguments)));
+
+        Assert.Equal(406, await client.CloseCodeAsync(1));
+    }
+
+    [Fact]
     public async Task A_stop_does_not_push_unacknowledged_messages_out_of_a_full_queue()
     {
         await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp());

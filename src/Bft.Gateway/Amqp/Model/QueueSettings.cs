@@ -23,7 +23,6 @@ internal sealed record QueueSettings(bool IsDurable, bool IsAutoDelete, FieldTab
         ("x-message-ttl", value => value.Integer is >= 0 and <= Content.TimeToLiveMaxMs),
         ("x-dead-letter-exchange", value => value.Text?.Length <= WireText.ShortLengthMax),
         ("x-dead-letter-routing-key", value => value.Text?.Length <= WireText.ShortLengthMax),
-        ("x-dead-letter-strategy", value => value.Text is "at-most-once" or "at-least-once"),
         ("x-max-length", value => value.Integer >= 0),
         ("x-max-length-bytes", value => value.Integer >= 0),
         ("x-max-in-memory-length", value => value.Integer >= 0),
@@ -82,6 +81,11 @@ internal sealed record QueueSettings(bool IsDurable, bool IsAutoDelete, FieldTab
     public static IEnumerable<string> IgnoredIn(FieldTable arguments) =>
         arguments.Bytes.IsEmpty ? [] : WithoutEffect.Where(name => arguments[name] is not null);
 
+    /// <summary>Returns why a queue cannot have this dead-letter strategy, or null.</summary>
+    public static string? WhyUnsupported(FieldValue? strategy) => strategy is null or { Text: "at-most-once" }
+        ? null
+        : "a gateway has only at-most-once, and drops a dead letter that no queue takes. Remove the setting if you accept that";
+
     /// <param name="queue">Names the queue in the error.</param>
     /// <param name="isExclusive">Whether it belongs to one connection.</param>
     /// <exception cref="AmqpException">An argument is invalid.</exception>
@@ -93,6 +97,12 @@ internal sealed record QueueSettings(bool IsDurable, bool IsAutoDelete, FieldTab
             {
                 throw AmqpException.Precondition($"invalid arg '{name}' for {queue}: '{value}' is not supported");
             }
+        }
+
+        // Declarations need not agree in it, so that a program can go on with a queue that an earlier release has accepted.
+        if (WhyUnsupported(Arguments["x-dead-letter-strategy"]) is { } why)
+        {
+            throw AmqpException.Precondition($"invalid arg 'x-dead-letter-strategy' for {queue}: {why}");
         }
 
         if (ImportedPolicy.ValueOf(Arguments, "x-delivery-limit") is { Integer: null } limit)
