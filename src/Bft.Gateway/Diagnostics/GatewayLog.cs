@@ -158,6 +158,11 @@ internal static partial class GatewayLog
         + "messages up with --discard-undelivered.")]
     public static partial void Undelivered(this ILogger log, string position, string topic, string recipient, string reason);
 
+    [LoggerMessage(775, LogLevel.Warning,
+        "A message named {Name} exceeds the maximum packet size of client {Client}, and is kept for a later connection. Raise that "
+        + "size, or give such messages up with --discard-undelivered. The client gets nothing more once they fill its bytes in flight.")]
+    public static partial void Oversized(this ILogger log, string name, string client);
+
     [LoggerMessage(774, LogLevel.Error,
         "Too many messages of topic {Topic} cannot be passed on, so further ones are not tried again. A topic with --until-done "
         + "keeps all its messages from here on, until the gateway has started with --discard-undelivered.")]

@@ -155,6 +155,8 @@ internal sealed class Monitoring : IDisposable
     public void OnUndelivered(Topic topic, MessagePosition position, string recipient, string reason) =>
         Within(_losses)?.Undelivered($"{position}", topic.Name, recipient, reason);
 
+    public void OnOversized(string name, string client) => Within(_losses)?.Oversized(name, client);
+
     public void OnSessionLost(string client) => Within(_gaps)?.SessionLost(client);
 
     public void OnSessionRevoked(string client) => Within(_gaps)?.SessionRevoked(client);

@@ -122,6 +122,28 @@ public sealed class UndeliveredMessageTests : IAsyncLifetime
         Assert.Fail("The message is deleted.");
     }
 
+    [Fact]
+    public async Task G11_a_message_above_the_packet_size_of_a_client_waits_for_a_connection_that_takes_it()
+    {
+        string big = new('x', 500);
+        await SubscribeAsync("door");
+        await _sender.PublishAsync(Jobs, Of("command", big));
+        await _sender.PublishAsync(Jobs, Of("command", "small"));
+        await WhenDeletedAsync(_sender.Client.Identity);
+        using (RawMqtt narrow = await _gateway.ConnectAsync("door", isDurable: true, connect =>
+        {
+            connect.MaximumPacketSize = 300;
+            connect.ReceiveMaximum = 1;
+        }))
+        {
+            Assert.Equal(["small"], await narrow.TakeAsync(1));
+            await _gateway.RestartAsync();
+        }
+
+        using RawMqtt wide = await _gateway.ConnectAsync("door", isDurable: true);
+        Assert.Equal([big], await wide.TakeAsync(1));
+    }
+
     private async Task DeclareAsync()
     {
         using RawAmqp client = await _gateway.OpenAmqpAsync();

@@ -104,8 +104,7 @@ internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter 
             return;
         }
 
-        broker.Hub.Monitoring.OnDropped(message.Entry.Topic, $"'{message.Entry.Name}' exceeds the maximum packet size of a client, which does not get it.");
-        broker.Acknowledge(client, new MqttPubAckPacket { PacketIdentifier = message.PacketId }); // This frees its place.
+        broker.OnOversized(client, message);
     }
 
     private bool TryWrite(MqttPacket packet)

@@ -241,6 +241,28 @@ internal sealed class Broker
         }
     }
 
+    /// <summary>Frees the place of a message that exceeds the client's maximum packet size, so that later ones do not wait.</summary>
+    public void OnOversized(Attachment client, Sending message)
+    {
+        using (Hub.StateLock.Enter())
+        {
+            if (client.Session is not { } session)
+            {
+                return; // The message is back in its queue.
+            }
+
+            if (!Hub.Options.DiscardsUndelivered && session.TrySetAside(message.PacketId))
+            {
+                Hub.Monitoring.OnOversized(message.Entry.Name!, session.ClientId);
+                return;
+            }
+
+            Hub.Monitoring.OnDropped(
+                message.Entry.Topic, $"'{message.Entry.Name}' exceeds the maximum packet size of a client, which does not get it.");
+            session.OnAcknowledged(message.PacketId, isComplete: true);
+        }
+    }
+
     /// <summary>Frees a packet identifier. G10: the client may learn of that only when the task has completed.</summary>
     public Task ReleaseAsync(Attachment client, ushort packetId)
     {

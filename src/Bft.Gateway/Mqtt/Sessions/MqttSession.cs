@@ -11,6 +11,7 @@ internal sealed class MqttSession : ISaved
 
     private readonly Dictionary<ushort, Outgoing?> _inFlight = []; // bound: Limits.InFlight; null awaits only a PUBCOMP
     private readonly Queue<Outgoing> _assigned = new(); // bound: Limits.SharedInFlight
+    private readonly List<Outgoing> _oversized = []; // for this connection; bound: they count as bytes in flight
     private int _window;
     private int _shared;
     private bool _wasShared;
@@ -65,7 +66,7 @@ internal sealed class MqttSession : ISaved
     public bool HasRoomForShared =>
         Client is not null && !Queue.HasGap && HasRoom && _shared < Math.Min(_window, Limits.SharedInFlight);
 
-    public IEnumerable<Outgoing> Unacknowledged => _inFlight.Values.OfType<Outgoing>().Concat(_assigned);
+    public IEnumerable<Outgoing> Unacknowledged => _inFlight.Values.OfType<Outgoing>().Concat(_assigned).Concat(_oversized);
 
     private bool HasRoom => _inFlight.Count < _window && _bytesInFlight < Math.Min(Limits.InFlightBytes, Queue.Allowance);
 
@@ -98,6 +99,17 @@ internal sealed class MqttSession : ISaved
     public void Detach()
     {
         (Client, OfflineSince) = (null, Now);
+        if (IsLost)
+        {
+            // They would keep a session alive that must end, because it has a gap.
+            foreach (Outgoing own in _oversized.Where(one => one.Queue == Queue))
+            {
+                own.Release();
+            }
+
+            _oversized.RemoveAll(one => one.Queue == Queue);
+        }
+
         foreach (Outgoing unacknowledged in Unacknowledged)
         {
             unacknowledged.IsRepeat |= unacknowledged.PacketId != 0;
@@ -107,6 +119,7 @@ internal sealed class MqttSession : ISaved
         _inFlight.Clear();
         _inFlight.TrimExcess();
         _assigned.Clear();
+        _oversized.Clear();
         (_shared, _bytesInFlight) = (0, 0);
         Queue.SetOnline(false);
         Groups.Values.ToList().ForEach(group => group.CountOnline(-1));
@@ -180,6 +193,27 @@ internal sealed class MqttSession : ISaved
         }
 
         _ = isComplete || _inFlight.TryAdd(packetId, null);
+        Wake();
+        return true;
+    }
+
+    /// <summary>G11: keeps a message that exceeds the client's packet size for the next connection, if its queue is saved.</summary>
+    public bool TrySetAside(ushort packetId)
+    {
+        if (_inFlight.GetValueOrDefault(packetId) is not { Queue.IsSaved: true } unsent)
+        {
+            return false;
+        }
+
+        _inFlight.Remove(packetId);
+        _oversized.Add(unsent);
+        if (unsent.Queue.IsShared)
+        {
+            _shared--;
+        }
+
+        unsent.PacketId = 0;
+        unsent.OnChanged();
         Wake();
         return true;
     }
