@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Text.Json;
 using Bft.Messaging;
+using Bft.Protocol.Bodies;
 using static Bft.Gateway.Tests.TestMessages;
 
 namespace Bft.Gateway.Tests;
@@ -53,8 +54,9 @@ public sealed class LargeMessageTests(GatewayCluster cluster)
         ReceivedMessage question = await other.ReadAsync("inbox/other").FirstAsync(one => one.SenderName == gateway.Name);
 
         // The library sends no such answer, but another program can.
-        Envelope envelope = new() { Type = MessageType.Reply, InReplyTo = question.Envelope.Id };
-        await gateway.PublishAsOtherAsync($"REPLYTOPIC/{gateway.Name}", envelope.Wrap(Of("", "manifest", "bft-transfer=1")));
+        Message reply = new Envelope { Type = MessageType.Response, InReplyTo = question.Envelope.Id }.Wrap(Of("", ""));
+        await gateway.PublishAsOtherAsync(
+            $"reply/{gateway.Name}", reply with { Headers = [.. reply.Headers!, new("bft-transfer", "1"u8.ToArray())] });
 
         using HttpResponseMessage answer = await asking;
         Assert.Equal(HttpStatusCode.BadGateway, answer.StatusCode);

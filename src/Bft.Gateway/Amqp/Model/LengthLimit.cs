@@ -2,8 +2,8 @@ namespace Bft.Gateway.Amqp;
 
 /// <summary>Decides when a queue with drop-head must give up its oldest message.</summary>
 /// <remarks>
-/// Messages that consumers have do not count, but a stop or a crash brings them back, and after a crash nobody knows which
-/// they were. So the limit rests until the messages that have arrived since exceed it alone. A queue with a dead-letter
+/// Messages that consumers have do not count, but a crash brings them back, and nobody knows then which they were.
+/// So the limit rests until the messages that have arrived since exceed it alone. A queue with a dead-letter
 /// exchange loses nothing, and may exist only to pass messages on, so its limit never rests.
 /// </remarks>
 internal sealed class LengthLimit(VirtualHost host, MessageStore store, QueueSettings settings)
@@ -12,13 +12,12 @@ internal sealed class LengthLimit(VirtualHost host, MessageStore store, QueueSet
     private long _arrived;
     private long _arrivedBytes;
 
-    public bool MustDrop => settings.Overflow == Overflow.DropHead && IsExceeded && !_isResting && !(host.IsStopping && MayRest);
-
-    private bool MayRest => settings is { IsDurable: true, DeadLetterExchange: null };
+    public bool MustDrop => settings.Overflow == Overflow.DropHead && IsExceeded && !_isResting;
 
     private bool IsExceeded => Exceeds(store.Ready, store.ReadyBytes);
 
-    public void OnRestored() => _isResting = MayRest && (host.HasCrashed || IsExceeded);
+    /// <summary>A queue that is too long after a clean stop was still resting.</summary>
+    public void OnRestored() => _isResting = settings.DeadLetterExchange is null && (host.HasCrashed || IsExceeded);
 
     public void OnArrived(QueuedMessage message)
     {
