@@ -30,7 +30,7 @@ internal static class Equivocations
         new("cursor-meets-other-history", "f + 1 twins keep two histories, and a reader restarts on the other one, as after an undeclared restore", Small with
         {
             Byzantine = [AdversaryKind.Twins, AdversaryKind.Twins], ChaosMilliseconds = 8_000,
-        }, "cursor restarted on another history") { Direct = OtherHistory },
+        }, "cursor restarted on another history") { Direct = OtherHistory, Forks = true },
     ];
 
     private static void AlongAPartition(Stage stage)

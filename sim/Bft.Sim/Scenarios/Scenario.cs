@@ -13,5 +13,8 @@ internal sealed record Scenario(string Name, string Line, RunPlan Plan, string P
     /// <summary>A positive control: a checker must see something, or the checkers are blind.</summary>
     public bool MustBeSeen { get; init; }
 
+    /// <summary>More than f witnesses make a fork. Unlike in a positive control, the checkers that hold beyond f still fail the run.</summary>
+    public bool Forks { get; init; }
+
     public RunRequest RequestOf(ulong seed) => new(seed, Plan) { Profile = Name, Scenario = Name };
 }

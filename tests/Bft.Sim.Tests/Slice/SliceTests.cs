@@ -66,7 +66,7 @@ public sealed class SliceTests(ITestOutputHelper output)
             await campaign.RunAsync(1, TestRun.Size(1UL, 2UL), CancellationToken.None);
 
             Assert.True(campaign.Tally.FailureCount == 0, string.Join('\n', campaign.Tally.Failures.Select(SummaryText.OfFinding)));
-            Assert.Equal(scenario.MustBeSeen, campaign.Tally.Findings.Count > 0);
+            Assert.Equal(scenario.MustBeSeen || scenario.Forks, campaign.Tally.Findings.Count > 0);
         }
     }
 
