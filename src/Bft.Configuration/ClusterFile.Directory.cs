@@ -93,12 +93,19 @@ public sealed partial class ClusterFile
     /// <summary>B8: returns the organisation for which a key waits, in all topics or in this one. Otherwise null.</summary>
     internal string? WaitedFor(PublicKey key, Topic? topic = null)
     {
-        if (Committee.EraToConfirm == 0 || ClientOf(key)?.Organisation is not { } own)
+        if (Committee.EraToConfirm == 0 || ClientOf(key) is not { } client)
         {
             return null;
         }
 
-        if (IsWaiting(own) && Directory.ManagedBy(key) is null)
+        string? own = client.Organisation ?? Directory.ManagedBy(key)?.Name;
+        if (own is null && Clients.Count == 1)
+        {
+            // While all other clients wait, nobody publishes what a lost entry would have hidden from this one.
+            return null;
+        }
+
+        if (own is not null && IsWaiting(own) && Directory.ManagedBy(key) is null)
         {
             return own;
         }

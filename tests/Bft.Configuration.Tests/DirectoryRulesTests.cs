@@ -386,6 +386,21 @@ public sealed class DirectoryRulesTests
     }
 
     [Fact]
+    public void B8_several_clients_of_the_file_wait_in_a_topic_that_a_lost_entry_may_have_made_private()
+    {
+        Topic topic = new("acme/a");
+        _yaml = _yaml.Replace("\nclients:\n", $"\nclients:\n  - name: other\n    key: \"{Keys[8].PublicKey}\"\n", StringComparison.Ordinal);
+        Restore();
+
+        Assert.False(Cluster.MayRead(topic, Listed) || Cluster.MayPublish(topic, Listed));
+        Assert.Contains("`bft directory confirm`", Cluster.HowToAllow(topic, Listed, toRead: true), StringComparison.Ordinal);
+        Assert.True(Cluster.MayRead(new Topic("unowned"), Listed));
+
+        Raw(Acme, 1, new Confirmation("acme"));
+        Assert.True(Cluster.MayRead(topic, Listed));
+    }
+
+    [Fact]
     public void B8_a_confirmation_repeats_lost_changes_and_neither_deletes_nor_exposes_restored_messages()
     {
         Raw(Acme, 1, Client("alice@acme", 8), Client("bob@acme", 9), new DirectoryTopic("acme/gone", [], []), new DirectoryTopic("acme/new", [], []));
