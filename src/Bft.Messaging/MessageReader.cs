@@ -15,6 +15,7 @@ public sealed class MessageReader : IAsyncDisposable
     private readonly MessageDecoder _decoder;
     private readonly DuplicateFilter? _duplicates;
     private readonly List<ReceivedMessage> _largeAndDone = []; // bound: the spool's messages
+    private readonly bool _stopsWithoutKey;
     private Delivery? _uncommitted;
 
     private MessageReader(MessageBus bus, Subscription subscription, SubscriptionOptions options, int duplicateWindow)
@@ -23,6 +24,7 @@ public sealed class MessageReader : IAsyncDisposable
         string? FolderOf(string kind) => options.CursorName is null ? null : bus.FolderFor(kind, subscription.Topic, name);
         _bus = bus;
         Subscription = subscription;
+        _stopsWithoutKey = options is { CursorName: not null, AllowGaps: false };
         _decoder = new MessageDecoder(bus, FolderOf("spool"));
         _duplicates = duplicateWindow == 0 ? null : new DuplicateFilter(bus, subscription.Topic, duplicateWindow, FolderOf("seen"));
         if (bus.Client.LastPurgeOf(subscription.Topic) is { } purge)
@@ -97,6 +99,22 @@ public sealed class MessageReader : IAsyncDisposable
 
         _uncommitted = delivery;
         return isPlain || decoded is not null;
+    }
+
+    /// <summary>Keeps a cursor before a message that is meant for this client, and whose key this host lacks.</summary>
+    /// <remarks>Call it for a message with an error. It returns at once without a cursor, or if that allows gaps.</remarks>
+    /// <exception cref="MissingKeyException">The message would open with the key. Do not commit it.</exception>
+    public async Task RequireKeyAsync(Delivery delivery, MessageError error, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(error);
+        if (_stopsWithoutKey && error.Kind == MessageErrorKind.NotARecipient
+            && await _bus.Encryption.IsForOwnKeyAsync(delivery.Message, cancellationToken).ConfigureAwait(false))
+        {
+            throw new MissingKeyException(
+                $"The message {delivery.MessagePosition} is encrypted for this client, but this host lacks the key, so it stays unread. "
+                + $"Copy the key files of the client's other host, or of a backup, to {_bus.Encryption.KeyFolder}, under names that are "
+                + "not taken. To go on without the message, pass --allow-gaps or set AllowGaps.");
+        }
     }
 
     /// <summary>Moves the cursor past all deliveries that were taken. Their large messages can then no longer be read.</summary>

@@ -108,6 +108,31 @@ public sealed class NewestValueTests : ClusterTest
     }
 
     [Fact]
+    public async Task A_cursor_stops_before_its_clients_message_whose_key_this_host_lacks()
+    {
+        (MessageBus alice, MessageBus carol) = (Cluster.CreateBus("alice"), Cluster.CreateBus("carol"));
+        await using MessageBus first = Host("bob", "first"), empty = Host("bob", "empty");
+        await Task.WhenAll(first.PublishEncryptionKeyAsync(), carol.PublishEncryptionKeyAsync());
+        await alice.PublishAsync("docs", Text("for carol"), new SendOptions { EncryptTo = ["carol"] });
+        await alice.PublishAsync("docs", Text("for bob"), new SendOptions { EncryptTo = ["bob"] });
+        ReadOptions options = new() { CursorName = "books", UntilEnd = true };
+        List<MessageErrorKind?> read = [];
+
+        await Assert.ThrowsAsync<MissingKeyException>(async () =>
+        {
+            await foreach (ReceivedMessage message in empty.ReadAsync("docs", options, Limit))
+            {
+                read.Add(message.Error?.Kind);
+                await message.AckAsync();
+            }
+        });
+
+        Assert.Equal([MessageErrorKind.NotARecipient], read);
+        Assert.Equal(MessageErrorKind.NotARecipient, (await empty.ReadAsync("docs", options with { AllowGaps = true }).FirstAsync(Limit)).Error?.Kind);
+        Assert.Equal("for bob", (await first.ReadAsync("docs", options).LastAsync(Limit)).GetText());
+    }
+
+    [Fact]
     public async Task A_host_with_an_old_key_gets_its_answers_and_does_not_undo_a_rotation()
     {
         MessageBus alice = Cluster.CreateBus("alice");

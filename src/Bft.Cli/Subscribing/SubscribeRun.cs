@@ -44,9 +44,10 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
                 await reader.FetchMissingPartsAsync(delivery, patience.Token);
                 if (reader.TryDecode(delivery, out ReceivedMessage? decoded))
                 {
-                    if (decoded is { Error: not null } && (session.Has(SubscribeOptions.Cursor) || session.Get(SubscribeOptions.Raw)))
+                    if (decoded?.Error is { } error && (session.Has(SubscribeOptions.Cursor) || session.Get(SubscribeOptions.Raw)))
                     {
                         writer.Flush();
+                        await reader.RequireKeyAsync(delivery, error, patience.Token);
                         LargeOutput.RequireParts(session, decoded);
                     }
 

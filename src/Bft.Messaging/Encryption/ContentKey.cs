@@ -50,6 +50,18 @@ internal sealed class ContentKey
             ? payload[..length]
             : default;
 
+    /// <summary>Returns the ids of the keys for which a header has wraps.</summary>
+    public static ulong[] RecipientsIn(ReadOnlySpan<byte> header)
+    {
+        List<ulong> ids = [];
+        for (int start = CommitmentBytes + 1; start < header.Length; start += WrapBytes)
+        {
+            ids.Add(BitConverter.ToUInt64(header[start..]));
+        }
+
+        return [.. ids];
+    }
+
     /// <summary>Tries the first wrap for which the client has a private key.</summary>
     public static ContentKey? TryOpen(ReadOnlySpan<byte> header, byte[] context, IReadOnlyDictionary<ulong, byte[]> privateKeys, out bool isRecipient)
     {

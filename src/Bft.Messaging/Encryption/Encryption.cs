@@ -193,6 +193,19 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
         return plain ?? new Message { Subject = outer.Subject };
     }
 
+    /// <summary>Tells whether a message is encrypted for a key that this client has published, from whichever host.</summary>
+    public async Task<bool> IsForOwnKeyAsync(Message outer, CancellationToken cancellationToken)
+    {
+        if (!MayUseKeys(bus.Client.Cluster))
+        {
+            return false;
+        }
+
+        await DirectoryAsync(cancellationToken).ConfigureAwait(false);
+        ulong[] recipients = ContentKey.RecipientsIn(ContentKey.HeaderIn(outer.Payload.Span));
+        return bus.Client.FormerKeys().Append(bus.Client.Identity).Any(self => recipients.Any(id => _published.Knows(self, id)));
+    }
+
     public ValueTask DisposeAsync() => _directory?.DisposeAsync() ?? ValueTask.CompletedTask;
 
     private static T Keep<T>(ConcurrentDictionary<string, T> cache, string name, T value)

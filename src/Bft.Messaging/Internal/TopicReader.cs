@@ -70,6 +70,11 @@ internal static class TopicReader
                 continue;
             }
 
+            if (message.Error is { } error && isWanted is null && !options.IncludeUndecryptable)
+            {
+                await reader.RequireKeyAsync(delivery, error, cancellationToken).ConfigureAwait(false);
+            }
+
             message.Ack = () => AckAsync(pending, message, commits: true);
             yield return message;
             if (options.CursorName is null)
