@@ -148,6 +148,8 @@ public static class Planted
         new("retention-misses-promise", "retention deletes without asking the peers about the directory"),
         new("promise-forgets-consent", "a witness confirms a promise below a purge that it has signed"),
         new("rival-spoils-promise", "a witness confirms a promise only above the closings of all topics"),
+        new("second-order-counts", "witnesses ack a topic's second order, and their heads state it as the only one"),
+        new("export-needs-no-order", "an export without its topic's order is whole"),
         new("closing-ends-with-its-admin", "the closings of a former admin are forgotten"),
         new("promised-topic-purged", "a witness consents to the purge of an append-only topic"),
         new("done-by-one-consumer", "a message is deleted when one of its consumers is done with it"),

@@ -502,10 +502,10 @@ public sealed class DirectoryRulesTests
     }
 
     [Theory]
-    [InlineData(0, 1, false)]
+    [InlineData(0, 1, true)]
     [InlineData(1, 1, true)]
     [InlineData(1, DirectoryCodec.Format, false)]
-    public void D6_what_an_older_release_has_ignored_is_read_again_and_its_records_stay(int ignored, byte format, bool readsAgain)
+    public void D6_what_an_older_release_has_read_is_read_again_and_its_records_stay(int ignored, byte format, bool readsAgain)
     {
         Slot tip = new(default, new Sequence(7));
         DirectoryRecord record = new(new Removal(EntryKind.Topic, "acme/a"), 1);

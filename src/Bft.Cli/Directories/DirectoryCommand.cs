@@ -18,7 +18,7 @@ internal static class DirectoryCommand
         new("--prune") { Description = "Also remove what the file lacks, and delete its messages." };
     private static readonly Option<bool> ReplaceOrders = new("--replace-orders")
     {
-        Description = "Let the file's orders replace the present ones, and bring back ended ones. `bft directory lost` says when.",
+        Description = "Let the file change the orderers of present orders, and bring back ended ones. `bft directory lost` says when.",
     };
 
     private static readonly Option<bool> DiscardLost = new("--discard-lost")
@@ -197,7 +197,7 @@ internal static class DirectoryCommand
             session.Answer(TerminalText.Lines(
             [
                 "",
-                "Add the lost clients and topics without --ordered, --orderers and --append-only, which could bind a topic to another order.",
+                "Add the lost clients and topics without --ordered, --orderers and --append-only, which would bind a topic to another order.",
                 "Then give these lines to `bft directory apply --replace-orders`, and repeat --append-only last:",
                 .. orders.TrimEnd().Split('\n'),
             ]));

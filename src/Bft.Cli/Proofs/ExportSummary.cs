@@ -54,6 +54,7 @@ internal sealed class ExportSummary(Session session, ClusterFile cluster, ShownP
     {
         ExportReader reader = verdict.Export!;
         ExportedSpan[] spans = [.. reader.Spans];
+        _order.HasHeads = reader.Completeness is not null;
         _order.Add(reader.Topic!.Value, reader.Order);
         if (session.IsJson)
         {

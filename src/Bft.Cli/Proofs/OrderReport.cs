@@ -25,6 +25,9 @@ internal sealed class OrderReport(Session session, ClusterFile cluster)
     public static void CheckOption(Session session) => CommandException.ThrowIf(
         session.Get(Expected) is { } id && !Digest.TryParse(id, out _), "--order takes an order's whole id, which has 64 hex digits.");
 
+    /// <summary>Whether the file is an export with heads, whose verdict says all about other orders.</summary>
+    public bool HasHeads { get; set; }
+
     public void Add(Topic topic, ExportedOrder? export)
     {
         if (export is { FirstBatch: { } first, LastBatch: { } last })
@@ -62,11 +65,17 @@ internal sealed class OrderReport(Session session, ClusterFile cluster)
             say($"  The file has {positions} in the order {order.Id} of {topic}.");
             IEnumerable<string> signers = charters.Select(orderers => $"a quorum of {OrderCommand.NamesOf(cluster, orderers)}");
             say($"  The positions are signed by {string.Join(", and by ", signers)}.");
-            if (!session.Has(Expected) && cluster.Directory.Promises.OrderOf(topic.Name) is null)
+            int begun = cluster.Directory.OrderHistory.Of(topic.Name).Count;
+            if (begun > 1)
             {
-                say("  The topic's owner could sign for other orders too. Only --order, or its promise in --directory, rules those out.");
+                say("  The directory shows that the topic has had another order too, in which the positions can differ.");
             }
-            else if (charters.SelectMany(orderers => orderers).Any(key => cluster.NameOf(key) is null))
+            else if (begun == 0 && !HasHeads && !session.Has(Expected))
+            {
+                say("  The topic's owner could sign for other orders too. --directory or --order rules those out.");
+            }
+
+            if (charters.SelectMany(orderers => orderers).Any(key => cluster.NameOf(key) is null))
             {
                 say("  Some of those keys have no names here. --directory names only the clients that still count.");
             }

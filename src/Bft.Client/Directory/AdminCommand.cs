@@ -72,6 +72,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         (DirectoryRecord[] revoking, DirectoryRecord[] setting, DirectoryRecord[] removing) = _edit.ToSteps(nowMs);
         _pending = null;
         await RequireRemovableAsync().ConfigureAwait(false);
+        await RequireEmptyForSecondOrdersAsync().ConfigureAwait(false);
         await PurgeAsync(isFirst: true).ConfigureAwait(false);
         await PublishAsync(revoking).ConfigureAwait(false);
         _hasRevoked |= revoking.Length > 0;
@@ -103,6 +104,23 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         foreach (TopicInfo[] part in found.Chunk(DirectoryQuestion.TopicsMax))
         {
             await host.ConsentAsync(_edit, [.. part.Select(one => new DirectoryRecord(new TopicPurge(one.Topic.Name), 0))]).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>O12: the witnesses would not ack such an order, but they would also not refuse it for good.</summary>
+    private async Task RequireEmptyForSecondOrdersAsync()
+    {
+        foreach (TopicOrder order in _edit.Changes.OfType<TopicOrder>().Where(host.Settings.Directory.IsSecond))
+        {
+            if (host.Settings.Directory.OrderOf(order.Name) is not null
+                || await host.FindAsync(_edit, [new PurgeRequest(order.Name, _ => true)]).ConfigureAwait(false) is not [])
+            {
+                throw new DirectoryException(
+                    $"The topic '{order.Name}' has had another order, and its messages cannot get new positions. Use a new topic, or end "
+                    + "that order and purge this topic first. `bft directory adopt` continues the order of a former admin.");
+            }
+
+            _edit.Note($"'{order.Name}' has had another order, so its exports will be partial. A new topic would avoid that.");
         }
     }
 

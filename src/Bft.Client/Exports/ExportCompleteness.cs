@@ -1,3 +1,4 @@
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 
@@ -15,6 +16,7 @@ public sealed class ExportCompleteness
         Dictionary<StreamId, SlotRange> ranges = file.ToDictionary(stream => stream.Header.Id, stream => stream.Slots);
         (StreamHeader Stream, SlotRange Slots)[] deleted = [.. rounds.DeletedOf(ranges.GetValueOrDefault)];
         Rounds = rounds;
+        Order = round.Order;
         Committee = round.Committee;
         Witnesses = [.. round.Heads.Select(one => one.Head.Witness)];
         AsOf = DateTimeOffset.FromUnixTimeMilliseconds(round.Heads.Min(one => one.Head.TimeMs));
@@ -85,6 +87,9 @@ public sealed class ExportCompleteness
     public long UnnamedBatches { get; }
 
     internal RoundSummary Rounds { get; }
+
+    /// <inheritdoc cref="HeadRound.Order"/>
+    internal Digest? Order { get; }
 
     /// <summary>Whether the promise has an age, and allows all that is <see cref="Deleted"/>.</summary>
     internal bool AreDeletionsPromised { get; }

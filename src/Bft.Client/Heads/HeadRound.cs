@@ -1,3 +1,4 @@
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
@@ -46,7 +47,10 @@ internal sealed class HeadRound
         Committee.Size.LowestCredible(Heads.Where(one => one.Head.PromisedSeconds > 0).Select(one => one.Head.PromisedCounter)),
         Credible(head => head.PromisedSeconds));
 
-    /// <summary>Whether a head is so far from the others that it weakens the round's times, or makes it much longer.</summary>
+    /// <summary>O12: what a quorum of the heads says about the topic's orders, or null. Two quorums cannot name different ones.</summary>
+    public Digest? Order => Heads.Select(one => one.Head.Order).FirstOrDefault(order => CountOf(order) >= Committee.Size.Quorum);
+
+    /// <summary>Whether a head is so far from the others that it weakens the round's times or order, or makes it much longer.</summary>
     public bool HasOutlier => Heads.Any(IsOutlier);
 
     public static bool IsPurged(Incarnation incarnation, ulong purgedUpTo) => purgedUpTo > 0 && incarnation.Counter <= purgedUpTo;
@@ -74,10 +78,12 @@ internal sealed class HeadRound
     public HeadRound WithoutOutliers() => Without(Heads.Where(IsOutlier).OrderByDescending(SkewOf));
 
     /// <summary>Leaves out as many of these heads as the round can spare.</summary>
-    public HeadRound Without(IEnumerable<ListedHead> unwanted) =>
-        unwanted.Take(Heads.Count - Committee.Size.Responsive).ToArray() is [_, ..] spared
-            ? new HeadRound(Committee, Heads.Except(spared))
-            : this;
+    public HeadRound Without(IEnumerable<ListedHead> unwanted)
+    {
+        ListedHead[] spared = [.. unwanted.Take(Heads.Count - Committee.Size.Responsive)];
+        HeadRound rest = spared is [] ? this : new HeadRound(Committee, Heads.Except(spared));
+        return rest.Order == Order ? rest : this;
+    }
 
     private HashSet<BatchRef> CredibleTips() =>
     [
@@ -87,7 +93,10 @@ internal sealed class HeadRound
     ];
 
     private bool IsOutlier(ListedHead one) =>
-        SkewOf(one) > SkewMaxMs || one.Head.Streams > (2 * Credible(head => head.Streams)) + ExtraStreamsMax;
+        SkewOf(one) > SkewMaxMs || one.Head.Streams > (2 * Credible(head => head.Streams)) + ExtraStreamsMax
+        || CountOf(one.Head.Order) < Committee.Size.OneCorrect;
+
+    private int CountOf(Digest? order) => Heads.Count(one => one.Head.Order == order);
 
     private long SkewOf(ListedHead one) => Math.Abs(one.Head.TimeMs - Credible(head => head.TimeMs));
 

@@ -1,5 +1,7 @@
+using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
 
 namespace Bft.Client;
 
@@ -14,6 +16,15 @@ internal sealed record ExportFacts(
     Topic Topic, Committee Chain, IReadOnlyList<HeldStream> Streams, IReadOnlyList<ExportedLink> OutsideLinks,
     ExportCompleteness? Heads, ExportedOrder? Order)
 {
+    /// <summary>O12: whether the heads say that the topic has never had another order than the file's, or than none.</summary>
+    public bool IsOrderConfirmed =>
+#if PLANTED
+        (Crypto.Planted.Is("export-needs-no-order") && Order is null) ||
+#endif
+        Heads?.Order == (Order?.Order.Id ?? SignedHead.NoOrder);
+
+    private bool HasUnconfirmedOrder => Heads is not null && Streams is [_, ..] && !IsOrderConfirmed;
+
     private bool IsRestored => Chain.Restores is [_, ..];
 
     private bool HasLost => IsRestored || Heads is { PurgedUpTo: > 0 } or { Deleted: [_, ..] };
@@ -33,6 +44,8 @@ internal sealed record ExportFacts(
             (PartialReason.Retired, Heads is { IsRetired: true }),
             (PartialReason.Purged, Heads is { PurgedUpTo: > 0 }),
             (PartialReason.Deleted, Heads is { Deleted: [_, ..], AreDeletionsPromised: false }),
+            (PartialReason.NoOrder, HasUnconfirmedOrder && Order is null && Topic != ClusterDirectory.Topic),
+            (PartialReason.OtherOrders, HasUnconfirmedOrder && Order is not null),
             (PartialReason.MissingPositions, Order is { MissingBatches: > 0 } && !HasLost),
             (PartialReason.FormerOrderers, Order is { RestsOnFormerOrderers: true }),
         ];

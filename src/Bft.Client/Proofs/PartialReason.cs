@@ -30,6 +30,13 @@ public sealed class PartialReason
     /// <summary>Retention has deleted batches that the file lacks, and no promise explains that by their age.</summary>
     public static PartialReason Deleted { get; } = new("deleted", "retention has deleted messages");
 
+    /// <summary>The file has no order, and too few heads say that the topic has never had one.</summary>
+    public static PartialReason NoOrder { get; } =
+        new("no-order", "the topic may have an agreed order, which the sequence of these messages does not show");
+
+    /// <summary>Too few heads say that the topic has had no other order than the file's.</summary>
+    public static PartialReason OtherOrders { get; } = new("other-orders", "the topic may have had another order of the same messages");
+
     /// <summary>The file lacks positions between its batches, and shows no deletion or restore.</summary>
     public static PartialReason MissingPositions { get; } = new("missing-positions", "it lacks messages in the middle of its order");
 

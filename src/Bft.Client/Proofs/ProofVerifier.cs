@@ -21,7 +21,7 @@ public sealed class ProofVerifier
     public ProofVerifier(ClusterFile cluster)
         : this((cluster ?? throw new ArgumentNullException(nameof(cluster))).Committee, Ed25519.Instance, cluster) => Ed25519.EnsureStrict();
 
-    /// <summary>Without the topics' owners, it believes only the expected order.</summary>
+    /// <summary>Without the topics' owners, it believes only the expected order, and the one that heads state.</summary>
     internal ProofVerifier(Committee committee, ISignatureScheme scheme, ClusterFile? owners = null)
     {
         _committee = committee;
@@ -80,9 +80,14 @@ public sealed class ProofVerifier
 
         // An empty export has met no expectation yet.
         ExportFacts facts = reader.Facts;
-        if (facts.Streams is [] && (WhyNot(facts.Topic) ?? WhyNot(facts.Topic, order: null)) is { } why)
+        if (facts.Streams is [] && (WhyNot(facts.Topic) ?? WhyNot(order: null)) is { } why)
         {
             return Invalid(ExportProblemKind.Unexpected, 0, why);
+        }
+
+        if (!facts.IsOrderConfirmed && WhyNotOwners(facts.Topic, facts.Order?.Order) is { } foreign)
+        {
+            return Invalid(ExportProblemKind.Unexpected, 0, foreign);
         }
 
         ProofVerdict verdict = facts.Judge();
@@ -113,7 +118,7 @@ public sealed class ProofVerifier
                 break;
             }
 
-            if (WhyUnexpected(receipt.Header, receipt.Order) is { } unexpected)
+            if ((WhyUnexpected(receipt.Header, receipt.Order) ?? WhyNotOwners(receipt.Header.Topic, receipt.Order)) is { } unexpected)
             {
                 return Invalid(ExportProblemKind.Unexpected, reader.Offset, unexpected);
             }
@@ -135,7 +140,7 @@ public sealed class ProofVerifier
     }
 
     private string? WhyUnexpected(StreamHeader stream, VerifiedOrder? order) =>
-        WhyNot(stream.Topic) ?? WhyNot(stream.Publisher) ?? WhyNot(stream.Topic, order);
+        WhyNot(stream.Topic) ?? WhyNot(stream.Publisher) ?? WhyNot(order);
 
     private string? WhyNot(Topic topic) =>
         Topic is null || Topic == topic.Name ? null : $"The file is of the topic {ProofWords.Name(topic)}, and not of the expected one.";
@@ -143,24 +148,30 @@ public sealed class ProofVerifier
     private string? WhyNot(PublicKey publisher) =>
         Publishers?.Contains(publisher) == false ? $"The file has messages of the key {publisher}, which is not an expected publisher." : null;
 
-    /// <summary>O10: anybody can begin an order, so somebody must vouch for it.</summary>
-    private string? WhyNot(Topic topic, VerifiedOrder? order)
+    private string? WhyNot(VerifiedOrder? order)
     {
-        if (order is null)
+        if (Order is null || Order == order?.Id)
         {
-            return Order is null ? null : "The file, or a part of it, proves no position in an order.";
+            return null;
+        }
+
+        return order is null
+            ? "The file, or a part of it, proves no position in an order."
+            : $"The file has positions in the order {order.Id}, and not in {Order}.";
+    }
+
+    /// <summary>O10: anybody can begin an order, so the caller, the directory or an admin's key must vouch for it, if no heads do.</summary>
+    private string? WhyNotOwners(Topic topic, VerifiedOrder? order)
+    {
+        if (order is null || Order is not null)
+        {
+            return null;
         }
 
         // The directory's own word wins over an admin's signature, because the owner can sign any number of orders.
-        Digest? named = Order ?? _owners?.Directory.Promises.OrderOf(topic.Name) ?? _owners?.OrderOf(topic);
-        if (named == default(Digest) && Order is null)
+        if (_owners?.Directory.OrderHistory.Of(topic.Name) is [_, ..] begun)
         {
-            return "The topic's owner has promised two different orders. Pass the id that you rely on as the expected order (--order).";
-        }
-
-        if (named is not null)
-        {
-            return named == order.Id ? null : $"The file has positions in the order {order.Id}, and not in {named}.";
+            return begun.Contains(order.Id) ? null : $"The file has positions in the order {order.Id}, which the directory has never named.";
         }
 
         return _owners?.Directory.ManagedBy(order.Admin) is { } managed && managed == _owners.Directory.OwnerOf(topic)

@@ -84,7 +84,7 @@ internal sealed class AdminRecords(string organisation)
     public IEnumerable<AdminPart> Parts(PublicKey admin)
     {
         AdminPart empty = new(admin, organisation, Bytes, Ignored, [], []);
-        AdminPart outdated = empty with { Ignored = 1, Format = AdminPart.FirstFormat };
+        AdminPart outdated = empty with { Format = AdminPart.FirstFormat };
         return All.Chunk(AdminPart.RecordsMax).Select(records => empty with { Records = records })
             .Concat(SlotsOf(_tips).Chunk(1024).Select(tips => empty with { Tips = tips }))
             .Concat(SlotsOf(_outdatedTips).Chunk(1024).Select(tips => outdated with { Tips = tips }));
@@ -155,12 +155,16 @@ internal sealed record AdminPart(
     public const byte PromiseNote = 130;
     public const byte ConsentNote = 131;
     public const byte VoidNote = 132;
+    public const byte OrderNote = 133;
 
     /// <summary>The directory format that the party understood when it read the records.</summary>
     public byte Format { get; init; } = DirectoryCodec.Format;
 
-    /// <summary>D6: whether an earlier release has ignored something, which may be a kind of record that it did not know.</summary>
-    public bool IsOutdated => Ignored > 0 && Format < DirectoryCodec.Format;
+    /// <summary>The content of an <see cref="OrderNote"/>.</summary>
+    public IReadOnlyList<BegunOrder> Orders { get; init; } = [];
+
+    /// <summary>D6: whether an earlier release has read the records. It may have passed over some that have an effect now.</summary>
+    public bool IsOutdated => Format < DirectoryCodec.Format;
 
     public static AdminPart OfNote(byte note) => new(default, "*", 0, 0, [], []) { Format = note };
 
@@ -175,7 +179,10 @@ internal sealed record AdminPart(
             DirectoryCodec.ReadList(ref reader, ushort.MaxValue, DirectoryCodec.ReadSlot),
             DirectoryCodec.ReadList(ref reader, ushort.MaxValue, DirectoryCodec.ReadRecord));
         byte format = reader.IsComplete ? FirstFormat : reader.U8();
-        return reader.IsComplete ? part with { Format = format } : null;
+        IReadOnlyList<BegunOrder> orders = format == OrderNote ? DirectoryCodec.ReadList(ref reader, ushort.MaxValue, ReadOrder) : [];
+        return reader.IsComplete ? part with { Format = format, Orders = orders } : null;
+
+        static BegunOrder ReadOrder(ref StatementReader from) => new(DirectoryCodec.ReadName(ref from), from.Digest());
     }
 
     public byte[] Encode() => DirectoryCodec.Build(writer =>
@@ -186,9 +193,14 @@ internal sealed record AdminPart(
         writer.Write(Ignored);
         writer.List(Tips, writer.Slot);
         writer.List(Records, writer.Record);
-        if (Format >= RemovalNote || (Ignored > 0 && Format != FirstFormat))
+        writer.Write(Format);
+        if (Format == OrderNote)
         {
-            writer.Write(Format);
+            writer.List(Orders, order =>
+            {
+                writer.Name(order.Topic);
+                writer.Digest(order.Id);
+            });
         }
     });
 }

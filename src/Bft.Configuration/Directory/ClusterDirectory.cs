@@ -44,6 +44,8 @@ public sealed class ClusterDirectory
     /// <summary>O1: the promised orders that a former admin has removed. Their topics can have no others, so a recovery needs them.</summary>
     internal IReadOnlyList<TopicOrder> RemovedOrders { get; set; } = [];
 
+    internal OrderHistory OrderHistory { get; init; } = OrderHistory.None;
+
     /// <inheritdoc cref="OrganisationEntries.HasHolds"/>
     internal bool HasHolds => _entries.Values.Any(entries => entries.HasHolds);
 
@@ -174,6 +176,19 @@ public sealed class ClusterDirectory
         && (Promises.OrderOf(topic) is { } promised ? promised == order.OrderId : !Promises.Made.ContainsKey(new Topic(topic)))
             ? order
             : null;
+
+    /// <summary>O12: tells whether a record would give its topic another order than the one that it has or had.</summary>
+    internal bool IsSecond(TopicOrder order)
+    {
+        if (OrderHistory.Of(order.Name).All(id => id == order.OrderId) || Promises.OrderOf(order.Name) == order.OrderId)
+        {
+            return false;
+        }
+
+        // An order goes on after its admin's key was replaced.
+        TopicOrder? present = OrderOf(order.Name) ?? Void.Newest.GetValueOrDefault(order.Id)?.Entry as TopicOrder;
+        return present?.OrderId != order.OrderId;
+    }
 
     internal IEnumerable<TopicOrder> Orders => All<TopicOrder>().Where(order => OrderOf(order.Name) is not null);
 

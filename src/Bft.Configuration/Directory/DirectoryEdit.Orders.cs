@@ -18,7 +18,7 @@ public sealed partial class DirectoryEdit
     /// <summary>The time at which the edit began. It tells two orders of one topic apart.</summary>
     internal long ClockMs { get; init; }
 
-    /// <summary>Whether a file's orders also take the place of present and ended ones. Only the admin knows which are right.</summary>
+    /// <summary>Whether a file also changes the orderers of present orders, and resumes ended ones. Only the admin knows which are right.</summary>
     internal bool ReplacesOrders { get; set; }
 
     /// <summary>Whether the edit retires the key of an orderer, so that its admin should confirm it.</summary>
@@ -54,7 +54,8 @@ public sealed partial class DirectoryEdit
         // The clock puts the serial above those that the directory has lost. A forged one must not use up all numbers.
         long now = (long)BaseVersion(ClockMs);
         long lead = Math.Clamp((before?.Wanted.Serial ?? 0) - now, 0, SerialLeadMax);
-        Charter charter = new(now + lead + 1, keys);
+        bool isFirst = before is null && Cluster.Directory.OrderHistory.Of(topic).IsEmpty;
+        Charter charter = new(isFirst ? FirstSerial() : now + lead + 1, keys);
         PublicKey[] former = [.. before?.Keys.Except(keys) ?? []];
         if (former.Length > TopicOrder.FormerMax)
         {
@@ -70,6 +71,14 @@ public sealed partial class DirectoryEdit
         {
             Note($"'{topic}' has fewer than four orderers, so its readers must trust each of them.");
         }
+    }
+
+    /// <summary>O12: this reads no clock, so the retry of a failed command signs the same order, and not a second one.</summary>
+    /// <remarks>An orderer that lacks room prefers the low serials, so a new order's lies above those of the owner's others.</remarks>
+    private long FirstSerial()
+    {
+        IEnumerable<TopicOrder> own = Cluster.Directory.Orders.Where(order => Cluster.Directory.OwnerOf(order.Genesis.Topic)?.Name == Organisation.Name);
+        return Math.Min(own.Select(order => order.Genesis.Charter.Serial).DefaultIfEmpty().Max(), SerialLeadMax) + 1;
     }
 
     private void NoteUnaccepted(IEnumerable<PublicKey> keys)
@@ -111,12 +120,12 @@ public sealed partial class DirectoryEdit
         SetOrder(before, before with { Former = [] });
     }
 
-    /// <summary>Ends a topic's order for ever, and deletes its records. The messages stay.</summary>
+    /// <summary>Ends a topic's order, and deletes its records unless they are append-only. The messages stay.</summary>
+    /// <remarks>The topic can get another order only after a purge, and its exports are partial from now on.</remarks>
     public void EndOrder(string topic)
     {
         if (FindOrder(topic) is { } before)
         {
-            Refuse(Cluster.Directory.Promises.OrderOf(topic) is null ? null : $"The topic '{topic}' is append-only, so its order cannot end.");
             SetOrder(before, new Removal(EntryKind.Order, topic));
         }
     }
@@ -136,6 +145,11 @@ public sealed partial class DirectoryEdit
         {
             Note($"The file's order of '{topic}' is left out, because the topic is append-only with another.");
         }
+        else if (before is not null && before.OrderId != order.OrderId && promised is null)
+        {
+            Refuse(ReplacesOrders ? $"The topic '{topic}' has another order than the file. A topic keeps its order until it is purged." : null);
+            Note($"The file's order of '{topic}' is left out, because the directory has another order.");
+        }
         else if (isMissing || ReplacesOrders)
         {
             SetOrder(before, order);
@@ -146,7 +160,7 @@ public sealed partial class DirectoryEdit
         }
         else if (before?.OrderId != order.OrderId || !order.Orderers.SequenceEqual(before.Orderers))
         {
-            string present = before is null ? "an ended order" : before.OrderId == order.OrderId ? "other orderers" : "another order";
+            string present = before is null ? "an ended order" : "other orderers";
             Note($"The file's order of '{topic}' is left out, because the directory has {present}. "
                 + "To replace that, pass --replace-orders.");
         }
@@ -165,7 +179,7 @@ public sealed partial class DirectoryEdit
 
         Put(after);
         _replay.Add(later => later.SetOrder(before, after));
-        if (after is Removal)
+        if (after is Removal && Cluster.Directory.Promises.OrderOf(after.Name) is null)
         {
             _purges.Add(new PurgeRequest(BuiltInTopics.Order + after.Name, _ => true));
         }

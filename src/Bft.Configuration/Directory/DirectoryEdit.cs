@@ -333,7 +333,7 @@ public sealed partial class DirectoryEdit
             case Removal { Kind: EntryKind.Group }:
                 Put(new DirectoryGroup(lost.Name, []));
                 break;
-            case TopicOrder order when FindTopic(order.Name) is not null:
+            case TopicOrder order when FindTopic(order.Name) is not null && !Cluster.Directory.IsSecond(order):
                 ReplacesOrders = true;
                 ContinueOrder(order);
                 break;

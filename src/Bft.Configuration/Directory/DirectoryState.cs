@@ -29,6 +29,8 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 
     public VoidRecords Void { get; private set; } = VoidRecords.None;
 
+    public OrderHistory Orders { get; private set; } = OrderHistory.None;
+
     /// <summary>Whether <see cref="Evaluate"/> would return something new.</summary>
     public bool HasChanged { get; private set; }
 
@@ -130,7 +132,8 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
             events.Add(new DirectoryEvent(signer, time, record.Entry, problem ?? Ownership.WhyNot(managed!, record.Entry)));
         }
 
-        saved = [];
+        IEnumerable<TopicOrder> orders = proven.Concat(voided).Select(one => one.Entry).OfType<TopicOrder>();
+        saved = [.. OrderHistory.NotesOf(orders.Select(order => new BegunOrder(order.Name, order.OrderId)))];
         if (proven.Select(one => one.Entry).OfType<TopicPromise>().ToArray() is [_, ..] promises)
         {
             saved.Add(Promises.NoteOf(promises, slot));
@@ -158,7 +161,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
 
     /// <summary>Returns the whole state in parts of a bounded size.</summary>
     public IEnumerable<byte[]> Save() =>
-        _admins.SelectMany(pair => pair.Value.Parts(pair.Key)).Concat(Promises.Save()).Concat(Void.Save())
+        _admins.SelectMany(pair => pair.Value.Parts(pair.Key)).Concat(Promises.Save()).Concat(Void.Save()).Concat(Orders.Save())
             .Select(part => part.Encode());
 
     /// <summary>
@@ -204,6 +207,7 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         {
             Promises = Promises,
             Void = Void,
+            OrderHistory = Orders,
         };
     }
 
@@ -226,6 +230,11 @@ internal sealed class DirectoryState(ClusterId cluster, ClusterLimits limits, IS
         else if (part.Format == AdminPart.PromiseNote)
         {
             Promises = Promises.With(part);
+            HasChanged = true;
+        }
+        else if (part.Format == AdminPart.OrderNote)
+        {
+            Orders = Orders.With(part);
             HasChanged = true;
         }
         else

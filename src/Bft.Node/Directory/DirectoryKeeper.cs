@@ -160,6 +160,12 @@ internal sealed class DirectoryKeeper : IDirectoryView
             return new Refusal(batch.Reference.Slot, RefusalReason.OverLimit, Text: why);
         }
 
+        if (change?.Records.Any(record => record.Entry is TopicOrder order && ReordersMessages(order)) == true)
+        {
+            // The refusal is not final, because this witness may have yet to apply the order's end and the purge.
+            return new Refusal(batch.Reference.Slot, RefusalReason.OutOfWindow, Text: "the topic has had another order, and is not purged");
+        }
+
         // A2: an earlier release may have given the consent. The refusal is not final, because this witness may only lag.
         return change?.Consent is not null && !change.Purges.All(_consents.IsClosed)
             ? new Refusal(batch.Reference.Slot, RefusalReason.OutOfWindow, Text: "the streams of the purge are not closed yet")
@@ -303,6 +309,13 @@ internal sealed class DirectoryKeeper : IDirectoryView
             ? null
             : "the change has an entry that its organisation may not set";
     }
+
+    /// <summary>O12: a second order may begin only where it can contradict no position of the first.</summary>
+    private bool ReordersMessages(TopicOrder order) =>
+#if PLANTED
+        !Planted.Is("second-order-counts") &&
+#endif
+        Applied.IsSecond(order) && (Applied.OrderOf(order.Name) is not null || _store.StoredIn(order.Genesis.Topic).Any());
 
     private string? WhyOverLimit(BatchStatement statement, DirectoryChange? change)
     {

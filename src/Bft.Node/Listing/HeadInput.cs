@@ -30,7 +30,11 @@ internal sealed class HeadInput(QueryFrame query, BatchStore store, Func<Cluster
                 PurgedUpTo = store.PurgedUpTo(topic),
                 PromisedCounter = promise?.FirstCounter ?? 0,
                 PromisedSeconds = promise?.Seconds ?? 0,
+                Order = cluster().Directory.OrderHistory.StatementOf(topic.Name),
             };
+#if PLANTED
+            head = Planted.Is("second-order-counts") ? head with { Order = cluster().OrderOf(topic) ?? SignedHead.NoOrder } : head;
+#endif
             _unsigned = (head, key);
             _entries = [.. store.StoredIn(topic).Select(log => new HeadEntry(log.Header, log.Floor, log.End, log.Tip!.Value.Digest))];
         }

@@ -15,6 +15,10 @@ internal sealed record SignedHead(ClusterId Cluster, Epoch Epoch, WitnessIndex W
     /// <summary>The last millisecond of the year 9999.</summary>
     private const ulong TimeMax = 253_402_300_799_999;
 
+    public static Digest NoOrder => default;
+
+    public static Digest SeveralOrders { get; } = new([.. Enumerable.Repeat(byte.MaxValue, Digest.Length)]);
+
     public ulong PurgedUpTo { get; init; }
 
     public ulong PromisedCounter { get; init; }
@@ -26,13 +30,18 @@ internal sealed record SignedHead(ClusterId Cluster, Epoch Epoch, WitnessIndex W
 
     public Digest Root { get; init; }
 
+    /// <summary>O12: the id of the topic's only order, <see cref="NoOrder"/> or <see cref="SeveralOrders"/>. Version 1 has null.</summary>
+    public Digest? Order { get; init; }
+
     public required Topic Topic { get; init; }
 
     public Signature Signature { get; init; }
 
     public static SignedHead Read(ref StatementReader reader)
     {
-        reader.Tag(StatementTag.Head);
+        ReadOnlySpan<byte> tag = reader.Bytes(StatementTag.Length);
+        bool hasOrder = tag.SequenceEqual(StatementTag.Head);
+        reader.Require(hasOrder || tag.SequenceEqual(StatementTag.HeadVersion1));
         SignedHead head = new(new ClusterId(reader.Digest()), new Epoch(reader.U32()), reader.Witness(), (long)reader.Sequence().Value, reader.Digest())
         {
             PurgedUpTo = reader.Sequence().Value,
@@ -40,6 +49,7 @@ internal sealed record SignedHead(ClusterId Cluster, Epoch Epoch, WitnessIndex W
             PromisedSeconds = reader.U64(),
             Streams = reader.Count(StreamsMax),
             Root = reader.Digest(),
+            Order = hasOrder ? reader.Digest() : null,
             Topic = reader.Topic(),
             Signature = reader.Signature(),
         };
@@ -74,9 +84,9 @@ internal sealed record SignedHead(ClusterId Cluster, Epoch Epoch, WitnessIndex W
 
     public byte[] Encode()
     {
-        byte[] bytes = new byte[FixedLength + Topic.Length + Signature.Length];
+        byte[] bytes = new byte[FixedLength + (Order is null ? 0 : Digest.Length) + Topic.Length + Signature.Length];
         StatementWriter writer = new(bytes);
-        writer.Tag(StatementTag.Head);
+        writer.Tag(Order is null ? StatementTag.HeadVersion1 : StatementTag.Head);
         writer.Digest(Cluster.Digest);
         writer.U32(Epoch.Value);
         writer.U8(Witness.Value);
@@ -87,6 +97,11 @@ internal sealed record SignedHead(ClusterId Cluster, Epoch Epoch, WitnessIndex W
         writer.U64(PromisedSeconds);
         writer.U32((uint)Streams);
         writer.Digest(Root);
+        if (Order is { } order)
+        {
+            writer.Digest(order);
+        }
+
         writer.Topic(Topic);
         writer.Signature(Signature);
         return bytes;

@@ -7,7 +7,7 @@ public static class StatementTag
     /// <summary>Length in bytes, the version byte included.</summary>
     public const int Length = 16;
 
-    /// <summary>The version every tag ends with.</summary>
+    /// <summary>The version that every public tag ends with.</summary>
     public const byte Version = 1;
 
     public static ReadOnlySpan<byte> Genesis => "bft.genesis\0\0\0\0\u0001"u8;
@@ -34,7 +34,9 @@ public static class StatementTag
 
     internal static ReadOnlySpan<byte> Purge => "bft.purge\0\0\0\0\0\0\u0001"u8;
 
-    internal static ReadOnlySpan<byte> Head => "bft.head\0\0\0\0\0\0\0\u0001"u8;
+    internal static ReadOnlySpan<byte> Head => "bft.head\0\0\0\0\0\0\0\u0002"u8;
+
+    internal static ReadOnlySpan<byte> HeadVersion1 => "bft.head\0\0\0\0\0\0\0\u0001"u8;
 
     internal static ReadOnlySpan<byte> Order => "bft.order\0\0\0\0\0\0\u0001"u8;
 

@@ -73,8 +73,8 @@ export function u64(value: bigint): number[] {
   return [...u32(Number(value & 0xffffffffn)), ...u32(Number(value >> 32n))];
 }
 
-export function tag(name: string): Uint8Array {
-  return utf8(name.padEnd(15, '\0') + '\x01');
+export function tag(name: string, version = 1): Uint8Array {
+  return utf8(name.padEnd(15, '\0') + String.fromCharCode(version));
 }
 
 export function isTopic(text: string): boolean {

@@ -4,6 +4,8 @@ import { check } from './errors.js';
 import { digestOf } from './merkle.js';
 import { type Limits, readSettings, type Settings } from './settings.js';
 
+export const directoryTopic = '$bft/directory';
+
 /** These topics of a client or group belong to the organisation in their name, whatever the patterns say. */
 const builtInTopic = /^(?:inbox|reply|group|dead|gateway|gateway-status|\$bft\/parked)\/.*@([^@]*)$/s;
 
@@ -65,7 +67,7 @@ export class Cluster {
     const { organisations } = this.settings;
     const ordered = /^\$bft\/order\/(.+)$/s.exec(topic)?.[1];
     if (ordered !== undefined) return this.adminsOf(ordered);
-    if (topic === '$bft/directory' || (topic === 'keys' && organisations.length > 1)) return [];
+    if (topic === directoryTopic || (topic === 'keys' && organisations.length > 1)) return [];
     const named = builtInTopic.exec(topic)?.[1];
     const covers = (pattern: string) =>
       pattern.endsWith('*') ? topic.startsWith(pattern.slice(0, -1)) : topic === pattern;

@@ -1,14 +1,13 @@
 // The names that an export of the directory gives to keys (D4). This package uses nothing else of the directory.
 import type { Batch } from './batch.js';
 import { concat, fromHex, tag, topicBytes } from './bytes.js';
-import type { Cluster } from './cluster.js';
+import { type Cluster, directoryTopic } from './cluster.js';
 import { isSigned } from './ed25519.js';
 import { BftError, check } from './errors.js';
 import { readExport } from './export.js';
 import type { Source } from './input.js';
 import { Reader } from './reader.js';
 
-export const directoryTopic = '$bft/directory';
 const changeTag = tag('bft.directory');
 const nameTag = tag('bft.name');
 const client = 1;

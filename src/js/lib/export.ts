@@ -2,16 +2,17 @@ import {
   type Batch, type BatchEvent, batchEvent, checkTopic, type FileExpectations, publisherFilter, unexpectedPublisher,
 } from './batch.js';
 import type { Chain } from './chain.js';
-import type { Cluster, Witness } from './cluster.js';
+import { type Cluster, directoryTopic, type Witness } from './cluster.js';
 import {
   ageThatAllows, type AppendOnly, appendOnlyOf, checkComplete, confirmedEnd, Deletions, type Slots, witnessesAhead,
 } from './completeness.js';
 import { Cuts, type ExportedOrder } from './cuts.js';
 import { isSigned } from './ed25519.js';
 import { check } from './errors.js';
+import { noOrder } from './head.js';
 import { Input, type Source } from './input.js';
 import { max, min } from './losses.js';
-import { orderCheck } from './order.js';
+import { checkOwner, orderCheck } from './order.js';
 import { RecordReader, type VerifiedRecord } from './records.js';
 import type { Round } from './round.js';
 import { type Incarnation, isBelow, type Link, slotName, type Statement } from './statement.js';
@@ -70,7 +71,7 @@ export async function* readExport(
   cluster: Cluster, source: Source, options: FileExpectations = {},
 ): AsyncGenerator<ExportEvent, void> {
   const isExpected = publisherFilter(options);
-  const checkOrder = orderCheck(cluster, options.order);
+  const checkOrder = orderCheck(options.order);
   const input = new Input(source);
   try {
     const records = await RecordReader.open(cluster, cluster.chain, input);
@@ -81,13 +82,16 @@ export async function* readExport(
       if (record.kind === 'order') await audit.cuts.add(cluster, records.topic, record.reader, audit.batches);
       else await audit.add(record);
       if (record.kind !== 'batch') continue;
-      checkOrder(records.topic, record.batch.order);
+      checkOrder(record.batch.order);
       if (!isExpected(record.batch.publisher)) stranger ??= record.batch.publisher;
       yield batchEvent(record.batch, isExpected);
     }
     check(await input.atEnd(), 'malformed', 'The export has data after its end.');
     const report = audit.finish(records.topic, records.chain);
     check(options.order === undefined || report.order, 'unexpected', 'The file proves no position in an order.');
+    if (report.order && options.order === undefined && !audit.confirms(report.order)) {
+      checkOwner(cluster, records.topic, report.order);
+    }
     if (stranger) report.verdict = invalid(unexpectedPublisher(stranger));
     if (report.completeness) report.completeness.whole = report.verdict.kind === 'whole';
     yield { kind: 'end', report };
@@ -222,6 +226,11 @@ class Audit {
     return { verdict: this.judge(chain, details), ...details };
   }
 
+  /** O12: whether the heads say that the topic has never had another order than this one, or than none. */
+  confirms(order: ExportedOrder | undefined): boolean {
+    return this.closingRound?.order === (order?.id ?? noOrder);
+  }
+
   private judge(chain: Chain, { topic, completeness: heads, order, outsideLinks }: Omit<ExportReport, 'verdict'>) {
     const { deletions, closingRound } = this;
     const deleted = heads?.deleted.map(slots => slots.stream) ?? [];
@@ -233,6 +242,7 @@ class Audit {
     const linksOut = outsideLinks.map(({ stream }) => this.streams.get(stream)!.link!).some(link =>
       !deletions.has(link.stream, link.incarnation.counter, link.sequence)
       && !chain.isClosed(link.incarnation.counter));
+    const hasUnconfirmedOrder = heads && this.batches > 0 && !this.confirms(order);
     return judge({
       source: 'file', topic, asOf: heads?.asOf, isRestored, deletedAfter,
       applies: {
@@ -243,6 +253,8 @@ class Audit {
         'retired': heads && heads.epoch < chain.epoch,
         'purged': isPurged,
         'deleted': deleted.length > 0 && deletedAfter === undefined,
+        'no-order': hasUnconfirmedOrder && !order && topic !== directoryTopic,
+        'other-orders': hasUnconfirmedOrder && order !== undefined,
         'missing-positions': order && order.missingBatches > 0 && !isRestored && !isPurged && deleted.length === 0,
         'former-orderers': this.cuts.restsOnFormerOrderers,
       },

@@ -5,6 +5,7 @@ import {
 } from './completeness.js';
 import type { Cursor, Position } from './cursor.js';
 import { check } from './errors.js';
+import { noOrder } from './head.js';
 import { Losses, max, min, type Span } from './losses.js';
 import type { VerifiedRecord } from './records.js';
 import { lacksFrom, type Round } from './round.js';
@@ -182,6 +183,7 @@ export class Feed {
       source: 'feed', topic, asOf, deletedAfter, isRestored: chain.restores.length > 0,
       applies: {
         disputed, purged: deletions.purgeCounter > 0n, deleted: deleted.length > 0 && deletedAfter === undefined,
+        'no-order': this.cursor.streams.size > 0 && round.order !== noOrder,
       },
     });
   }

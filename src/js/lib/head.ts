@@ -1,4 +1,4 @@
-import { tag } from './bytes.js';
+import { equal, tag } from './bytes.js';
 import type { Chain } from './chain.js';
 import type { Cluster } from './cluster.js';
 import { check } from './errors.js';
@@ -7,9 +7,11 @@ import { readIncarnation, streamId } from './statement.js';
 
 export const streamsMax = 262_144;
 export const entryBytes = 96;
-export const headBytesMax = 153 + 2 + 255 + 64;
+export const headBytesMax = 185 + 2 + 255 + 64;
 export const forEver = 2n ** 64n - 1n;
-const headTag = tag('bft.head');
+export const noOrder = '0'.repeat(64);
+const headTag = tag('bft.head', 2);
+const version1Tag = tag('bft.head');
 const year10000 = 253_402_300_800_000;
 
 /** What one witness has signed about a topic (H1). */
@@ -23,6 +25,8 @@ export interface Head {
   promisedAge: bigint;
   streamCount: number;
   root: string;
+  /** The id of the topic's only order, `noOrder`, or all ones for several (O12). Version 1 does not say. */
+  order: string | undefined;
 }
 
 export interface Entry {
@@ -39,7 +43,9 @@ export async function readHead(
   cluster: Cluster, chain: Chain, topic: string, reader: Reader, previous: Head | undefined,
 ): Promise<Head> {
   const start = reader.at;
-  reader.tag(headTag);
+  const found = reader.bytes(16);
+  const hasOrder = equal(found, headTag);
+  reader.require(hasOrder || equal(found, version1Tag), 'it has another tag or version');
   check(reader.id() === cluster.id, 'wrong-cluster', 'A head is of another cluster.');
   const head = {
     epoch: reader.u32(),
@@ -51,6 +57,7 @@ export async function readHead(
     promisedAge: reader.u64(),
     streamCount: reader.u32(),
     root: reader.id(),
+    order: hasOrder ? reader.id() : undefined,
   };
   check(reader.topic() === topic, 'altered', 'A head is of another topic.');
   reader.require(head.time < year10000 && head.streamCount <= streamsMax, 'a time or count is out of range');

@@ -157,19 +157,21 @@ export function positionIn({ cut }: OrderProof, { publisher, incarnation, sequen
   throw new BftError('order', 'A batch is not where the order has it.');
 }
 
-/** O10: anybody can sign a genesis, so the caller must expect its id, or its admin must be one of the topic's owner. */
-export function orderCheck(cluster: Cluster, option: string | undefined): (topic: string, order?: Order) => void {
+/** Returns a check that a batch has a position in the order that the caller expects, if it expects one. */
+export function orderCheck(option: string | undefined): (order?: Order) => void {
   const expected = typeof option === 'string' ? normalKey(option) : undefined;
   check(option === undefined || expected, 'settings', "An order's id must have 64 hex digits.");
-  return (topic, order) => {
-    if (expected) {
-      check(order, 'unexpected', 'The file has messages without a position in an order.');
-      check(order.id === expected, 'unexpected',
-        `The file has positions in the order ${order.id}, and not in ${expected}.`);
-    } else if (order) {
-      check(cluster.adminsOf(topic).includes(order.admin), 'unexpected',
-        `The file has positions in the order ${order.id}, which no admin of the topic's owner in cluster.yaml has `
-        + 'begun. If you know that id from `bft order status`, pass it as the expected order.');
-    }
+  return order => {
+    if (!expected) return;
+    check(order, 'unexpected', 'The file has messages without a position in an order.');
+    check(order.id === expected, 'unexpected',
+      `The file has positions in the order ${order.id}, and not in ${expected}.`);
   };
+}
+
+/** O10: anybody can sign a genesis, so its admin must be one of the topic's owner, unless somebody else vouches. */
+export function checkOwner(cluster: Cluster, topic: string, order: Order): void {
+  check(cluster.adminsOf(topic).includes(order.admin), 'unexpected',
+    `The file has positions in the order ${order.id}, which no admin of the topic's owner in cluster.yaml has `
+    + 'begun. If you know that id from `bft order status`, pass it as the expected order.');
 }

@@ -12,7 +12,7 @@ import { entryBytes, type Head, readEntry, readHead } from './head.js';
 import { Input, type Source } from './input.js';
 import { rootOfPath } from './merkle.js';
 import type { Message } from './message.js';
-import { orderCheck, positionIn, readOrderProof } from './order.js';
+import { checkOwner, orderCheck, positionIn, readOrderProof } from './order.js';
 import { Reader } from './reader.js';
 import type { Statement } from './statement.js';
 
@@ -56,7 +56,7 @@ export async function* readReceipts(
   cluster: Cluster, source: Source, options: FileExpectations = {},
 ): AsyncGenerator<Receipt, void> {
   const isExpected = publisherFilter(options);
-  const checkOrder = orderCheck(cluster, options.order);
+  const checkOrder = orderCheck(options.order);
   const input = new Input(source);
   const seen = new SeenMessages();
   let chain = cluster.chain;
@@ -68,7 +68,8 @@ export async function* readReceipts(
       const { receipt } = read;
       checkTopic(receipt.topic, options);
       if (!isExpected(receipt.publisher)) throw unexpectedPublisher(receipt.publisher);
-      checkOrder(receipt.topic, receipt.order);
+      checkOrder(receipt.order);
+      if (receipt.order && options.order === undefined) checkOwner(cluster, receipt.topic, receipt.order);
       seen.add(receipt);
       chain = read.chain;
       yield receipt;

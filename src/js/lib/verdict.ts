@@ -11,6 +11,8 @@ const descriptions = {
   'retired': 'it is older than the last change or restore of the witnesses',
   'purged': 'the owner has purged messages',
   'deleted': 'retention has deleted messages',
+  'no-order': 'the topic may have an agreed order, which the sequence of these messages does not show',
+  'other-orders': 'the topic may have had another order of the same messages',
   'missing-positions': 'it lacks messages in the middle of its order',
   'former-orderers': 'only former orderers vouch for a part of its order',
 };

@@ -159,7 +159,7 @@ export class Findings {
     this.describeMessages();
     this.describeRestores(restores);
     this.describeTrust(latestEpoch, restores);
-    this.describeOrders();
+    this.describeOrders(false);
   }
 
   private describeExport(report: ExportReport): void {
@@ -193,16 +193,18 @@ export class Findings {
     this.describeMessages();
     this.describeRestores(report.restores);
     this.describeTrust(report.latestEpoch, report.restores);
-    this.describeOrders();
+    this.describeOrders(completeness !== undefined);
   }
 
-  private describeOrders(): void {
+  /** The verdict on an export with heads says all about other orders. */
+  private describeOrders(hasHeads: boolean): void {
     for (const { topic, order, first, last, charters } of this.orders.values()) {
       const positions = first === last ? `the batch ${first}` : `batches from ${first} to ${last}`;
       this.proven.push(`The file has ${positions} in the order ${order.id} of the topic ${quoted(topic)}.`);
       for (const names of charters) {
         this.trust.push(`These orderers have signed, and more than two thirds of them must be honest: ${names}.`);
       }
+      if (hasHeads) continue;
       this.trust.push(this.expected.order
         ? `The order's id that you entered must be genuine. The key ${order.admin} has begun that order.`
         : `The key ${order.admin}, an admin of the topic's owner, has begun the order. An owner can begin several, so `

@@ -1,4 +1,4 @@
-import { directoryTopic } from '../lib/directory.js';
+import { directoryTopic } from '../lib/cluster.js';
 import { reasonOf } from '../lib/errors.js';
 import { BftError, Cluster, isExport, type Names, readNames } from '../lib/index.js';
 import { normalKey } from '../lib/settings.js';

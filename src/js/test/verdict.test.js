@@ -7,7 +7,7 @@ import { newFile } from './support/files.js';
 import { exportOf, Order, ownedYaml } from './support/orders.js';
 import { program, run } from './support/program.js';
 import { first, linked, other } from './support/relay.js';
-import { cat, chain, keyOf, receipt, Stream, u32, Writer } from './support/signer.js';
+import { cat, chain, keyOf, receipt, Stream, u32, Writer, zeros } from './support/signer.js';
 
 const cluster = await Cluster.parse(ownedYaml);
 const [a, b, c] = first.batches;
@@ -46,6 +46,11 @@ function rewritten({ forgesHandover }) {
   return exportOf([swapped, e, a, last, b, c], all);
 }
 
+const several = Buffer.alloc(32, 255);
+const stating = (...orders) => orders.map(order => head({}, { order }));
+const placed = (heads, order = new Order()) => exportOf([order.cut([a, b, c]), a, b, c], heads);
+const [ours, formers] = [new Order(), new Order({ admin: 'former' })].map(order => order.id);
+
 const cases = {
   'all that the heads name': ['whole', file([a, b, c], head())],
   'an empty topic': ['whole', file([], { time })],
@@ -70,6 +75,17 @@ const cases = {
   'a deletion in a stream that is younger than the promised age': ['deleted', trimmed(20, { age: 30 * day })],
   'a deletion in a stream below the promise': ['deleted', trimmed(40, { age: 30 * day, promised: time })],
   'a deletion despite a promise for ever': ['deleted', trimmed(40, { age: -1 })],
+  'no order, in a topic that has one': ['no-order', file([a, b, c], stating(ours, ours, ours))],
+  'no order, and one head that names one': ['no-order', file([a, b, c], stating(zeros, zeros, ours))],
+  'no order, and a quorum that agrees': ['whole', file([a, b, c], stating(zeros, ours, zeros, zeros))],
+  'heads of the first version': ['no-order', file([a, b, c], head({}, { version: 1 }))],
+  'an order and heads of the first version': ['other-orders', placed(head({}, { version: 1 }))],
+  'an order that the heads do not know': ['other-orders', placed(stating(zeros, zeros, zeros))],
+  'an order that only f + 1 heads state': ['other-orders', placed(stating(ours, ours, several))],
+  'one of several orders': ['other-orders', placed(stating(several, several, several))],
+  "a former admin's order that the heads state": ['whole',
+    placed(stating(formers, formers, formers), new Order({ admin: 'former' }))],
+  "a stranger's order": ['invalid', placed(stating(ours, ours, formers), new Order({ admin: 'former' }))],
   'a position that it lacks': ['missing-positions', exportOf([new Order().cut([a, e, b, c]), a, b, c], head())],
   'all cuts across a handover': ['whole', handover({ withEmptyCut: true })],
   'a missing cut after a handover': ['former-orderers', handover({ withEmptyCut: false })],

@@ -198,11 +198,10 @@ public sealed class OrderTests : DirectoryCluster
 
         // The owner's tool refuses each of these steps.
         Assert.Empty((await ApplyAsync(trial, replaces: true)).Changes);
-        await PublishRawAsync(Acme, "acme", trial);
+        await PublishRawAsync(Acme, "acme", new Removal(EntryKind.Order, Bids));
         await UntilAsync(async () => (await Listed.Directory.RefreshAsync(Token)).OrderOf(new Topic(Bids)) is null);
         OrderException gone = await Assert.ThrowsAsync<OrderException>(() => ReadAsync(Listed, Bids, InOrder));
         Assert.Contains("promised order", gone.Message, StringComparison.Ordinal);
-        await PublishRawAsync(Acme, "acme", new Removal(EntryKind.Order, Bids));
         await Assert.ThrowsAsync<DirectoryException>(() => SetOrderersAsync("a@acme"));
 
         // The witnesses refuse a second promise, also if the owner's tool asks them.
@@ -255,9 +254,7 @@ public sealed class OrderTests : DirectoryCluster
         await ChangeAsync(edit => edit.Apply(file));
         Assert.Equal(second.OrderId, Acme.Cluster.OrderOf(new Topic(Bids)));
 
-        await ApplyAsync(file.Orders[0], replaces: true);
-        Assert.Equal(second.OrderId, Assert.IsType<TopicOrder>(Assert.Single(LostChanges.Between([seen], Acme.Cluster.Directory))).OrderId);
-        await ApplyAsync(second, replaces: true);
+        await Assert.ThrowsAsync<DirectoryException>(() => ApplyAsync(file.Orders[0], replaces: true));
         Assert.Empty(LostChanges.Between([seen], Acme.Cluster.Directory));
 
         string text = DirectoryFileWriter.TextOf(file.Orders[0]);

@@ -32,13 +32,15 @@ public sealed class PromiseDataTests
         await using ProcessCluster cluster = Restore(release);
 
         (_, JsonElement[] stamped) = await cluster.VerifyAsync("ledger.receipt");
-        (JsonElement export, JsonElement[] all) = await cluster.VerifyAsync("ledger.export --require-heads");
+        (JsonElement export, JsonElement[] all) = await cluster.VerifyAsync("ledger.export --require-heads --allow-partial");
 
         Assert.Equal(3, (await File.ReadAllBytesAsync(cluster.Folder.PathOf("ledger.receipt")))[VersionOffset]);
         Assert.Equal("second", Assert.Single(stamped).Text("payload"));
         Assert.Equal(["first", "second"], all.Select(message => message.Text("payload")));
-        Assert.True(export.GetProperty("whole").GetBoolean());
         Assert.True(export.GetProperty("appendOnly").GetBoolean());
+
+        // The heads of that release say nothing about an order.
+        Assert.Equal("[\"no-order\"]", export.GetProperty("reasons").GetRawText());
     }
 
     [Theory]
@@ -57,7 +59,7 @@ public sealed class PromiseDataTests
         Assert.Equal(1, export.GetProperty("orders")[0].GetProperty("replacements").GetInt32());
 
         // That release left out the empty cut with which the second orderer began.
-        Assert.Equal("[\"former-orderers\"]", export.GetProperty("reasons").GetRawText());
+        Assert.Equal("[\"other-orders\",\"former-orderers\"]", export.GetProperty("reasons").GetRawText());
     }
 
     /// <summary>The parts share one cluster. Those that wait at the same time use different topics and keys.</summary>
@@ -130,6 +132,11 @@ public sealed class PromiseDataTests
 
         Assert.Equal(Bids(3, 5), rest.Events("message").Select(WithPosition));
         Assert.Equal(Bids(0, 6), all.Events("message").Select(WithPosition));
+
+        // O12: the witnesses have found the order in the directory again, so their heads state it.
+        await cluster.RunAsAsync("alice", "export acme/bids --out ordered.export");
+        (JsonElement export, _) = await cluster.VerifyAsync("ordered.export");
+        Assert.True(export.GetProperty("whole").GetBoolean());
     }
 
     private static async Task AssertFormerAdminsRetentionHoldsAsync(ProcessCluster cluster)

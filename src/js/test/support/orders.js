@@ -61,12 +61,14 @@ export class Order {
 /** Turns a receipt of version 1 into one of version 4, which has no chain and no timestamp. */
 export const orderedReceipt = (batch, proof) => sized(u32, cat([4], u32(0), receipt(batch).subarray(5), [0], proof));
 
-/** Takes proofs of cuts and batches, in the file's order. */
+/** Takes proofs of cuts and batches, in the file's order. The heads state the default order, unless they name one. */
 export function exportOf(parts, heads) {
   const writer = new Writer();
   for (const part of parts) {
     if (Buffer.isBuffer(part)) writer.record(10, part);
     else writer.batches([part]);
   }
-  return (heads ? writer.round(heads) : writer).finish();
+  const stating = fields => ({ order: new Order().id, ...fields });
+  if (heads) writer.round(Array.isArray(heads) ? heads.map(stating) : stating(heads));
+  return writer.finish();
 }

@@ -135,8 +135,10 @@ const leavesOf = entries => entries.toSorted((a, b) => a.stream.id.compare(b.str
 
 function head(fields) {
   const { witness, entries = [], epoch = 0, time = Date.now(), nonce = zeros, topic = 'news' } = fields;
-  const statement = cat(tag('bft.head'), id, u32(epoch), [witness], u64(time), nonce, u64(fields.purge ?? 0),
-    u64(fields.promised ?? 0), u64(fields.age ?? 0), u32(entries.length), root(leavesOf(entries)), sized(u16, topic));
+  const { version = 2, order = zeros } = fields;
+  const statement = cat(tag('bft.head').subarray(0, 15), [version], id, u32(epoch), [witness], u64(time), nonce,
+    u64(fields.purge ?? 0), u64(fields.promised ?? 0), u64(fields.age ?? 0), u32(entries.length),
+    root(leavesOf(entries)), version === 1 ? [] : order, sized(u16, topic));
   return cat(statement, witnessKey(witness, keyEpoch(epoch, fields.restores)).sign(statement));
 }
 
