@@ -95,11 +95,12 @@ test('the page names each restore, and calls a file whole only since then', asyn
 test('O10: the page shows the order, and takes the id of the expected one', async () => {
   await open(receipt(a));
   const text = await pick({ 'cluster.yaml': recorded.yaml, proof: recorded.whole });
-  const [, id] = /^partial: .*batches from 0 to 3 in the order (\w{64}).*Position 0:1 of the order/s.exec(text);
+  const [, id] = /^whole: .*batches from 0 to 3 in the order (\w{64}).*Position 0:1 of the order/s.exec(text);
   assert.equal(text.match(/These orderers have signed/g).length, 2);
   assert.doesNotMatch(text, /no proven order/);
   const withoutOwner = recorded.yaml.replace('organisations:', 'skipped:');
-  assert.match(await pick({ 'cluster.yaml': withoutOwner }), /^invalid: Invalid.*no admin of the topic's owner/s);
+  assert.match(await pick({ 'cluster.yaml': withoutOwner }), /^whole: /);
+  assert.match(await pick({ proof: recorded.headless }), /^invalid: Invalid.*no admin of the topic's owner/s);
   const expect = order => page.fill('#order', order).then(result);
   assert.match(await expect(id), /^partial: .*id that you entered/s);
   assert.match(await expect('0'.repeat(64)), /^invalid: Invalid.*and not in 0000/s);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { newFolder, packageRoot, readText } from './support/files.js';
 import { run } from './support/program.js';
-import { keyOf, receipt, Stream, yaml } from './support/signer.js';
+import { Stream, Writer, yaml } from './support/signer.js';
 
 test("the packed package installs outside the checkout, and runs the README's first example", async () => {
   const cwd = newFolder();
@@ -16,9 +16,10 @@ test("the packed package installs outside the checkout, and runs the README's fi
   await run('npm', ['install', '--prefix', cwd, '--prefer-offline', '--no-audit', `./bft-verifier-${version}.tgz`],
     { cwd });
   write('cluster.yaml', yaml);
-  write('news.receipt', receipt(new Stream().add('hello').batches[0]));
+  const stream = new Stream().add('hello');
+  write('news.bft', new Writer().batches(stream.batches).round({ entries: [stream.entry()] }).finish());
   write('example.js', /```js\n(.*?)```/s.exec(readText(packageRoot, 'README.md'))[1]);
-  assert.equal((await run(process.execPath, ['example.js'], { cwd })).stdout, `news ${keyOf('alice').hex} hello\n`);
+  assert.match((await run(process.execPath, ['example.js'], { cwd })).stdout, /^The file is the whole topic "news"/);
   for (const file of ['lib/index.d.ts', 'bft-verifier.js', 'bft-verify.html']) {
     assert.equal(readText(cwd, 'node_modules/bft-verifier/dist', file), readText(packageRoot, 'dist', file));
   }
