@@ -20,7 +20,7 @@ public sealed class ScenarioTests
             RunResult result = Run.Perform(scenario.RequestOf(seed));
 
             Assert.True(result.Violation is null || scenario.MustBeSeen, $"seed {seed}: {result.Violation}");
-            Assert.Equal(scenario.MustBeSeen, result.Expected is not null);
+            Assert.Equal(scenario.MustBeSeen || scenario.Forks, result.Expected is not null);
             reached += result.Probes.ContainsKey(scenario.Probe) ? 1 : 0;
         }
 
