@@ -98,14 +98,13 @@ public sealed partial class ClusterFile
             return null;
         }
 
-        string? own = client.Organisation ?? Directory.ManagedBy(key)?.Name;
-        if (own is null && Clients.Count == 1)
+        // A lost entry may have hidden from one client of cluster.yaml what another publishes.
+        if ((client.Organisation ?? (Clients.Count > 1 ? HomeOf(key) : null)) is not { } own)
         {
-            // While all other clients wait, nobody publishes what a lost entry would have hidden from this one.
             return null;
         }
 
-        if (own is not null && IsWaiting(own) && Directory.ManagedBy(key) is null)
+        if (IsWaiting(own) && Directory.ManagedBy(key) is null)
         {
             return own;
         }

@@ -386,15 +386,18 @@ public sealed class DirectoryRulesTests
     }
 
     [Fact]
-    public void B8_several_clients_of_the_file_wait_in_a_topic_that_a_lost_entry_may_have_made_private()
+    public void B8_several_clients_of_the_file_wait_for_the_only_organisation()
     {
         Topic topic = new("acme/a");
         _yaml = _yaml.Replace("\nclients:\n", $"\nclients:\n  - name: other\n    key: \"{Keys[8].PublicKey}\"\n", StringComparison.Ordinal);
         Restore();
+        Assert.Null(Cluster.WaitedFor(Listed));
 
+        _yaml = string.Join('\n', _yaml.Split('\n').Where(line => !line.Contains("\"globex\"", StringComparison.Ordinal)));
+
+        Assert.Equal("acme", Cluster.WaitedFor(Listed));
         Assert.False(Cluster.MayRead(topic, Listed) || Cluster.MayPublish(topic, Listed));
         Assert.Contains("`bft directory confirm`", Cluster.HowToAllow(topic, Listed, toRead: true), StringComparison.Ordinal);
-        Assert.True(Cluster.MayRead(new Topic("unowned"), Listed));
 
         Raw(Acme, 1, new Confirmation("acme"));
         Assert.True(Cluster.MayRead(topic, Listed));
