@@ -16,8 +16,12 @@ public sealed partial class TestGateway(TestCluster cluster, params string[] opt
 
     public async Task<TestGateway> StartAsync()
     {
+        // The tests of one cluster share a key, and so the sessions that they leave behind in their different topics.
         Process = BftProcess.Start(
-            ["gateway", "--cluster", cluster.Yaml, "--mqtt", $"127.0.0.1:{MqttPort}", "--http", $"127.0.0.1:{HttpPort}", "--stop-with-input", .. options]);
+        [
+            "gateway", "--cluster", cluster.Yaml, "--mqtt", $"127.0.0.1:{MqttPort}", "--http", $"127.0.0.1:{HttpPort}", "--stop-with-input",
+            "--discard-unserved", .. options,
+        ]);
         await Process.SeenAsync("ready on");
         FindPorts();
         return this;
