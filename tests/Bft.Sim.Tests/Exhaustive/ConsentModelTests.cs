@@ -32,4 +32,24 @@ public sealed class ConsentModelTests
     [InlineData("E13_OMITS_PROMISE")]
     public async Task A2_each_weakened_rule_has_a_counter_example(string rule) =>
         Assert.Contains("assertion violated", await Spin.CheckAsync(Model, $"{OneReplaced} -DWEAK={rule}"), StringComparison.Ordinal);
+
+    [ProgramTheory("spin", "cc")]
+    [InlineData(OneReplaced)]
+    [InlineData("-DOLD=15 -DNEW=60 -DFAULTY=4")]
+    public async Task O12_quorums_of_heads_never_state_two_orders_or_hide_a_complete_one(string change)
+    {
+        string report = await Spin.CheckAsync(Model, $"{change} -DORDERS");
+
+        Assert.True(report.Contains("errors: 0", StringComparison.Ordinal), report);
+        Assert.DoesNotMatch("not completed|too small|out of memory", report);
+    }
+
+    [ProgramTheory("spin", "cc")]
+    [InlineData("O12_ONE_HEAD_LESS")]
+    [InlineData("O12_STATES_LATEST_ORDER")]
+    [InlineData("O12_FORGETS_VOID_ORDER")]
+    [InlineData("O12_SIGNS_BEFORE_TAKEOVER")]
+    [InlineData("E13_OMITS_ORDER")]
+    public async Task O12_each_weakened_rule_has_a_counter_example(string rule) => Assert.Contains(
+        "assertion violated", await Spin.CheckAsync(Model, $"{OneReplaced} -DORDERS -DWEAK={rule}"), StringComparison.Ordinal);
 }
