@@ -137,8 +137,16 @@ public sealed partial class ClusterFile
             return Directory.Organisations.Count == 1 || Clients.Any(client => client.Key == orderer) ? true : null;
         }
 
-        DirectoryEntry? decision = Directory.EntriesOf(home)?.Find(EntryKind.Acceptance, OwnerAcceptance.NameOf(owner, home));
-        return home == owner ? true : (decision as OwnerAcceptance)?.IsAccepted;
+        if (home == owner)
+        {
+            return true;
+        }
+
+        // D2: a former admin's acceptance grants nothing, but its refusal stays.
+        EntryId id = new(EntryKind.Acceptance, OwnerAcceptance.NameOf(owner, home));
+        return Directory.ClosedAs(id) is OwnerAcceptance { IsAccepted: false }
+            ? false
+            : (Directory.EntriesOf(home)?.Find(id.Kind, id.Name) as OwnerAcceptance)?.IsAccepted;
     }
 
     /// <summary>U2: tells whether a key may say how far a consumer is done.</summary>

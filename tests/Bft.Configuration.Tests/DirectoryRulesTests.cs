@@ -386,6 +386,20 @@ public sealed class DirectoryRulesTests
     }
 
     [Fact]
+    public void O11_a_former_admins_refusal_stays_until_a_present_admin_accepts()
+    {
+        PublicKey orderer = Keys[8].PublicKey;
+        Raw(Acme, 1, Client("orderer@acme", 8), new OwnerAcceptance("globex@acme", IsAccepted: true));
+        Raw(Second, 2, new OwnerAcceptance("globex@acme", IsAccepted: false));
+
+        RemoveSecondAdmin();
+        Assert.False(Cluster.OrdersFor(orderer, "globex"));
+
+        Change(edit => edit.AcceptOrdersOf("globex"));
+        Assert.True(Cluster.OrdersFor(orderer, "globex"));
+    }
+
+    [Fact]
     public void B8_several_clients_of_the_file_wait_for_the_only_organisation()
     {
         Topic topic = new("acme/a");

@@ -122,7 +122,8 @@ public sealed class ClusterDirectory
 
     /// <summary>D2: returns the entries of an organisation that wait for a present admin's decision.</summary>
     internal IEnumerable<DirectoryEntry> ClosedIn(string organisation) => Void.Newest.Keys.Where(id => OwnerOf(id) == organisation)
-        .Select(ClosedAs).OfType<DirectoryEntry>().Where(entry => entry is not (Removal or CounterEntry or TopicConsumers { Consumers: [] }))
+        .Select(ClosedAs).OfType<DirectoryEntry>()
+        .Where(entry => entry is not (Removal or CounterEntry or TopicConsumers { Consumers: [] } or OwnerAcceptance))
         .OrderBy(entry => entry.Id.Kind).ThenBy(entry => entry.Name, StringComparer.Ordinal);
 
     /// <summary>U1: tells whether the record that names an entry's consumers is void.</summary>
@@ -232,7 +233,7 @@ public sealed class ClusterDirectory
 
     private string? OwnerOf(EntryId id) => id.Kind switch
     {
-        EntryKind.Client => DirectoryNames.OrganisationOf(id.Name),
+        EntryKind.Client or EntryKind.Acceptance => DirectoryNames.OrganisationOf(id.Name),
         EntryKind.Group => Ownership.OwnerOf(BuiltInTopics.Progress + id.Name)?.Name,
         _ => Ownership.OwnerOf(id.Name)?.Name,
     };

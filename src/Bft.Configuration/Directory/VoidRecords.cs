@@ -26,7 +26,7 @@ internal sealed record VoidRecords(
     /// <summary>Tells whether records of this kind have an effect when they are void.</summary>
     public static bool Keeps(EntryKind kind) => kind
         is EntryKind.Client or EntryKind.Topic or EntryKind.Group or EntryKind.Consumers or EntryKind.Order or EntryKind.Closing
-        or EntryKind.Confirmation;
+        or EntryKind.Confirmation or EntryKind.Acceptance;
 
     /// <summary>Returns the note that stands for some void records of an organisation.</summary>
     public static AdminPart NoteOf(string organisation, IEnumerable<DirectoryRecord> records, IEnumerable<Slot> tips) =>
@@ -76,7 +76,7 @@ internal sealed record VoidRecords(
     /// <summary>D3: what has another organisation in its name was never this one's, whatever the patterns were.</summary>
     private static bool NamesOther(string organisation, DirectoryEntry entry) => entry is Confirmation
         ? entry.Name != organisation
-        : (entry.Id.Kind is EntryKind.Client or EntryKind.Group || BuiltInTopics.Split(entry.Name) is not null)
+        : (entry.Id.Kind is EntryKind.Client or EntryKind.Group or EntryKind.Acceptance || BuiltInTopics.Split(entry.Name) is not null)
             && DirectoryNames.OrganisationOf(entry.Name) is { } named && named != organisation;
 
     private static DirectoryRecord Stripped(DirectoryRecord record) => new(
