@@ -145,6 +145,7 @@ public static class Planted
         new("closed-stream-acked", "a stream grows until its purge arrives, however late that is"),
         new("head-of-one-liar-binds", "an export must reach the tip that one head names"),
         new("head-of-one-liar-excuses", "an export may lack what one head calls deleted"),
+        new("promise-excuses-young-deletion", "an export may lack younger messages than its topic's promised age"),
         new("retention-misses-promise", "retention deletes without asking the peers about the directory"),
         new("promise-forgets-consent", "a witness confirms a promise below a purge that it has signed"),
         new("rival-spoils-promise", "a witness confirms a promise only above the closings of all topics"),

@@ -78,7 +78,7 @@ internal sealed class WitnessListings(SimulatedCluster cluster, WitnessParty wit
 
         if (query.HeadNonce is not null)
         {
-            HeadInput head = new(query, witness.Store, () => witness.File, () => UnixMs);
+            HeadInput head = new(query, witness.Store, _catalog, () => witness.File, () => UnixMs);
             _driver.Apply(head);
             ListingFrame[] parts = [.. head.Sign()];
             foreach (ListingFrame part in Liar?.BendHead(call, parts) ?? parts)

@@ -34,11 +34,13 @@ public sealed class ExportCompleteness
             return;
         }
 
-        // The heads do not date a deletion, but no message is older than its stream.
-        AreDeletionsPromised = promise.Age is { } age && deleted.All(one => promise.Covers(one.Stream.Incarnation)
-            && Incarnation.TimeOf(one.Stream.Incarnation.Counter) + (long)age.TotalMilliseconds <= rounds.ShownAtMs);
+        // An owner can delete first and promise afterwards, so only the witnesses' word dates a deletion.
+        AreDeletionsPromised = promise.Age is { } age && deleted.All(one => rounds.DeletedAgeOf(one.Stream) >= age);
+#if PLANTED
+        AreDeletionsPromised |= Planted.Is("promise-excuses-young-deletion") && promise.Age is not null;
+#endif
 
-        // B7: it may also have lost promised messages, so nothing is claimed for the streams that it has closed.
+        // B7: a restore may also have lost promised messages, so nothing is claimed for the streams that it has closed.
         Promise = promise with { FirstCounter = Math.Max(promise.FirstCounter, chain.EraStart) };
         IsAppendOnly = file.Select(stream => stream.Header.Incarnation.Counter).Where(counter => counter >= chain.EraStart)
             .DefaultIfEmpty(chain.CounterAt(AsOf.ToUnixTimeMilliseconds())).All(counter => counter >= Promise.FirstCounter);
@@ -91,6 +93,6 @@ public sealed class ExportCompleteness
     /// <inheritdoc cref="HeadRound.Order"/>
     internal Digest? Order { get; }
 
-    /// <summary>Whether the promise has an age, and allows all that is <see cref="Deleted"/>.</summary>
+    /// <summary>Whether the promise has an age, and all that is <see cref="Deleted"/> has reached it.</summary>
     internal bool AreDeletionsPromised { get; }
 }

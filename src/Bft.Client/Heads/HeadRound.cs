@@ -10,7 +10,11 @@ namespace Bft.Client;
 /// <param name="Floor">A correct witness has deleted the bodies below this slot.</param>
 /// <param name="End">A correct witness stores the slots below this one.</param>
 /// <param name="Due">A complete file has the slots below this one, unless they are deleted.</param>
-internal readonly record struct CredibleStream(StreamHeader Header, Sequence Floor, Sequence End, Sequence Due);
+internal readonly record struct CredibleStream(StreamHeader Header, Sequence Floor, Sequence End, Sequence Due)
+{
+    /// <summary>A correct witness with that floor says that the deleted bodies are at least this old.</summary>
+    public uint DeletedSeconds { get; init; }
+}
 
 /// <summary>What a file has of one stream: the slots from the first to its last batch, whose certificate is of this epoch.</summary>
 internal readonly record struct HeldStream(Sequence First, BatchStatement Last, Epoch Epoch)
@@ -113,6 +117,10 @@ internal sealed class HeadRound
             size.HighestCredible(claims.Select(claim => claim.Entry.Floor)),
             size.HighestCredible(claims.Select(claim => claim.Entry.End)),
             size.HighestCredible(due));
+        stream = stream with
+        {
+            DeletedSeconds = size.HighestCredible(claims.Where(claim => claim.Entry.Floor >= stream.Floor).Select(claim => claim.Head.DeletedSeconds)),
+        };
 #if PLANTED
         stream = Crypto.Planted.Is("head-of-one-liar-binds") ? stream with { Due = due.Max() } : stream;
         stream = Crypto.Planted.Is("head-of-one-liar-excuses") ? stream with { Floor = claims.Max(claim => claim.Entry.Floor) } : stream;

@@ -18,7 +18,7 @@ internal readonly record struct SlotRange(Sequence First, Sequence End)
 /// <summary>H2: what the rounds of one file show to be deleted, and to be stored. The writer and the reader judge by it alike.</summary>
 internal sealed class RoundSummary
 {
-    private readonly Dictionary<StreamHeader, Sequence> _floors = []; // bound: the streams that correct witnesses have listed
+    private readonly Dictionary<StreamHeader, (Sequence Slot, uint Seconds)> _floors = []; // bound: the streams that correct witnesses have listed
     private readonly Dictionary<StreamId, Sequence> _confirmed = []; // bound: the file's streams
 
     public ulong PurgedUpTo { get; private set; }
@@ -42,7 +42,8 @@ internal sealed class RoundSummary
     {
         PurgedUpTo = Math.Max(PurgedUpTo, round.PurgedUpTo);
         ShownAtMs = Math.Max(ShownAtMs, round.Heads.Max(one => one.Head.TimeMs));
-        Raise(_floors, round.Streams.Select(stream => KeyValuePair.Create(stream.Header, stream.Floor)));
+        Raise(_floors, round.Streams.Where(stream => !stream.Floor.IsFirst)
+            .Select(stream => KeyValuePair.Create(stream.Header, (stream.Floor, stream.DeletedSeconds))));
         Raise(_confirmed, round.ConfirmedEndsOf(file));
     }
 
@@ -58,7 +59,10 @@ internal sealed class RoundSummary
     public bool IsPurged(StreamHeader stream) => HeadRound.IsPurged(stream.Incarnation, PurgedUpTo);
 
     /// <summary>Returns the lowest slot that is not deleted.</summary>
-    public Sequence FloorOf(StreamHeader stream) => IsPurged(stream) ? new Sequence(Sequence.MaxValue) : _floors.GetValueOrDefault(stream);
+    public Sequence FloorOf(StreamHeader stream) => IsPurged(stream) ? new Sequence(Sequence.MaxValue) : _floors.GetValueOrDefault(stream).Slot;
+
+    /// <summary>Returns an age that all which retention has deleted of a stream has reached.</summary>
+    public TimeSpan DeletedAgeOf(StreamHeader stream) => TimeSpan.FromSeconds(_floors.GetValueOrDefault(stream).Seconds);
 
     /// <summary>Returns the number of a stream's last batches that no round confirms.</summary>
     public long UnconfirmedOf(HeldStream stream) => stream.Slots
@@ -68,7 +72,7 @@ internal sealed class RoundSummary
     /// <summary>Returns the slots that retention has deleted and a file lacks.</summary>
     public IEnumerable<(StreamHeader Stream, SlotRange Slots)> DeletedOf(Func<StreamId, SlotRange> file) =>
         _floors.Where(floor => !IsPurged(floor.Key)).SelectMany(
-            floor => new SlotRange(Sequence.Zero, floor.Value).Without(file(floor.Key.Id)), (floor, slots) => (floor.Key, slots));
+            floor => new SlotRange(Sequence.Zero, floor.Value.Slot).Without(file(floor.Key.Id)), (floor, slots) => (floor.Key, slots));
 
     /// <summary>Returns the slots that a round calls for and a file lacks.</summary>
     public IEnumerable<(StreamId Stream, SlotRange Slots)> MissingOf(HeadRound round, Func<StreamId, SlotRange> file) =>
@@ -88,14 +92,15 @@ internal sealed class RoundSummary
         return agreeing.Promise == round.Promise && agreeing.PurgedUpTo == round.PurgedUpTo ? agreeing : round;
     }
 
-    private static void Raise<TStream>(Dictionary<TStream, Sequence> known, IEnumerable<KeyValuePair<TStream, Sequence>> shown)
+    private static void Raise<TStream, TValue>(Dictionary<TStream, TValue> known, IEnumerable<KeyValuePair<TStream, TValue>> shown)
         where TStream : notnull
+        where TValue : struct, IComparable<TValue>
     {
-        foreach ((TStream stream, Sequence slot) in shown)
+        foreach ((TStream stream, TValue value) in shown)
         {
-            if (slot > known.GetValueOrDefault(stream))
+            if (value.CompareTo(known.GetValueOrDefault(stream)) > 0)
             {
-                known[stream] = slot;
+                known[stream] = value;
             }
         }
     }

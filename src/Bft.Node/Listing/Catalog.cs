@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
+using Bft.Protocol.Verification;
 using Bft.Storage;
 using Bft.Wire;
 using Bft.Wire.Frames;
@@ -37,6 +38,25 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
         return streams.Chunk(FrameLimits.ListingEntriesMax)
             .Select(part => new ListingFrame([], part, IsLast: false))
             .Append(new ListingFrame([], [], IsLast: true));
+    }
+
+    /// <summary>H1: returns an age in seconds that all bodies below these floors have reached, as retention counts it (S2).</summary>
+    public uint DeletedSecondsOf(IEnumerable<HeadEntry> entries)
+    {
+        long latestMs = 0;
+        foreach (HeadEntry entry in entries.Where(entry => !entry.Floor.IsFirst))
+        {
+            if (!store.TryFind(entry.Id, out StreamLog? log))
+            {
+                // A purge has come since the list was copied.
+                return 0;
+            }
+
+            StoredHistory history = new(log);
+            latestMs = Math.Max(latestMs, history.StoredAt(history.RangeOf(entry.Floor.Preceding)) + WitnessJournal.ClockStep);
+        }
+
+        return uint.CreateSaturating((clock.SteadyMs - latestMs) / 1000);
     }
 
     /// <summary>Walks back through the ranges of all streams, from the one that was stored last.</summary>

@@ -10,7 +10,7 @@ using Bft.Wire.Frames;
 namespace Bft.Node;
 
 /// <summary>H1: a request for a head. The core only copies the list, so that it is of one moment, and the caller signs it.</summary>
-internal sealed class HeadInput(QueryFrame query, BatchStore store, Func<ClusterFile> cluster, Func<long> clockMs) : CoreInput
+internal sealed class HeadInput(QueryFrame query, BatchStore store, Catalog catalog, Func<ClusterFile> cluster, Func<long> clockMs) : CoreInput
 {
     private readonly TaskCompletionSource _copied = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private (SignedHead Head, ISigner Key)? _unsigned;
@@ -52,7 +52,10 @@ internal sealed class HeadInput(QueryFrame query, BatchStore store, Func<Cluster
         }
 
         Array.Sort(_entries, static (left, right) => left.Id.CompareTo(right.Id));
-        SignedHead head = unsigned.Sign(_entries, key);
+
+        // The times may have to be read from the disk, and only a promise with an age has a use for them.
+        bool hasAge = unsigned.PromisedSeconds is not (0 or ulong.MaxValue);
+        SignedHead head = (unsigned with { DeletedSeconds = hasAge ? catalog.DeletedSecondsOf(_entries) : 0 }).Sign(_entries, key);
         if (query.HeadStream is null)
         {
             return _entries.Chunk(HeadEntry.PartMax)

@@ -48,7 +48,7 @@ internal sealed class ListCall(Catalog catalog, BatchStore store, HeldMessages h
                 return;
             }
 
-            HeadInput head = new(query, store, () => identity.Cluster, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+            HeadInput head = new(query, store, catalog, () => identity.Cluster, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
             core.Post(head);
             await head.Copied.WaitAsync(cancellationToken);
             await WriteAsync(head.Sign, writer, cancellationToken);

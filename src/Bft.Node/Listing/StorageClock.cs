@@ -49,6 +49,9 @@ internal sealed class StorageClock
         Begin(_lookedAt, ProvenMs - _lookedAt);
     }
 
+    /// <inheritdoc cref="Storage.WitnessJournal.ClockMs"/>
+    public long SteadyMs => _steadyMs();
+
     private long ProvenMs => _origin + _host.MonotonicMs;
 
     /// <summary>What was stored after the last look has this time or a later one.</summary>

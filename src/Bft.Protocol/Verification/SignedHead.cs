@@ -33,6 +33,9 @@ internal sealed record SignedHead(ClusterId Cluster, Epoch Epoch, WitnessIndex W
     /// <summary>O12: the id of the topic's only order, <see cref="NoOrder"/> or <see cref="SeveralOrders"/>. Version 1 has null.</summary>
     public Digest? Order { get; init; }
 
+    /// <summary>H2: each body below a floor is at least this old. It is 0 if the witness does not say, as in version 1.</summary>
+    public uint DeletedSeconds { get; init; }
+
     public required Topic Topic { get; init; }
 
     public Signature Signature { get; init; }
@@ -50,6 +53,7 @@ internal sealed record SignedHead(ClusterId Cluster, Epoch Epoch, WitnessIndex W
             Streams = reader.Count(StreamsMax),
             Root = reader.Digest(),
             Order = hasOrder ? reader.Digest() : null,
+            DeletedSeconds = hasOrder ? reader.U32() : 0,
             Topic = reader.Topic(),
             Signature = reader.Signature(),
         };
@@ -84,7 +88,7 @@ internal sealed record SignedHead(ClusterId Cluster, Epoch Epoch, WitnessIndex W
 
     public byte[] Encode()
     {
-        byte[] bytes = new byte[FixedLength + (Order is null ? 0 : Digest.Length) + Topic.Length + Signature.Length];
+        byte[] bytes = new byte[FixedLength + (Order is null ? 0 : Digest.Length + 4) + Topic.Length + Signature.Length];
         StatementWriter writer = new(bytes);
         writer.Tag(Order is null ? StatementTag.HeadVersion1 : StatementTag.Head);
         writer.Digest(Cluster.Digest);
@@ -100,6 +104,7 @@ internal sealed record SignedHead(ClusterId Cluster, Epoch Epoch, WitnessIndex W
         if (Order is { } order)
         {
             writer.Digest(order);
+            writer.U32(DeletedSeconds);
         }
 
         writer.Topic(Topic);

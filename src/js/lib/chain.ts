@@ -9,7 +9,7 @@ const changeTag = tag('bft.change');
 const restoreTag = tag('bft.restore');
 const voteTag = tag('bft.vote');
 const confirmation = 2;
-export const countersPerEra = 1n << 44n;
+const countersPerEra = 1n << 44n;
 
 /** The witnesses of one epoch, with their keys by index. The digest is its change's, or else the cluster id. */
 export class Committee {

@@ -1,4 +1,4 @@
-import { type Chain, countersPerEra } from './chain.js';
+import type { Chain } from './chain.js';
 import { check } from './errors.js';
 import { type Promised, purges, type Round } from './round.js';
 import { slotName } from './statement.js';
@@ -26,7 +26,7 @@ export interface AppendOnly extends Promised {
 
 /** What the rounds so far prove to be deleted. */
 export class Deletions {
-  readonly floors = new Map<string, { floor: bigint; publisher: string; counter: bigint }>();
+  readonly floors = new Map<string, { floor: bigint; deletedAge: bigint; publisher: string; counter: bigint }>();
 
   /** The latest time of any of the heads. */
   shownAt = 0;
@@ -40,8 +40,10 @@ export class Deletions {
   merge(other: Pick<Deletions, 'shownAt' | 'purgeCounter' | 'floors'>): void {
     this.shownAt = Math.max(this.shownAt, other.shownAt);
     if (other.purgeCounter > this.purgeCounter) this.purgeCounter = other.purgeCounter;
-    for (const [stream, { floor, publisher, counter }] of other.floors) {
-      if (floor > this.floor(stream)) this.floors.set(stream, { floor, publisher, counter });
+    for (const [stream, { floor, deletedAge, publisher, counter }] of other.floors) {
+      const known = this.floors.get(stream);
+      const isOlder = floor === known?.floor && deletedAge > known.deletedAge;
+      if (floor > this.floor(stream) || isOlder) this.floors.set(stream, { floor, deletedAge, publisher, counter });
     }
     for (const [stream, { counter }] of this.floors) {
       if (this.isPurged(counter)) this.floors.delete(stream);
@@ -104,13 +106,11 @@ export function appendOnlyOf(
   return { ...promised, fromCounter, coversAll: toCover.every(counter => counter >= fromCounter) };
 }
 
-/** The promised age, if it allows the deletions in these streams. No message is older than its stream. */
+/** The promised age, if all that is deleted in these streams has reached it. A promise may follow a deletion. */
 export function ageThatAllows(chain: Chain, round: Round, deletions: Deletions, streams: string[]): number | undefined {
-  const { fromCounter = 0n, seconds = Infinity } = promiseOf(chain, round, deletions) ?? {};
-  const counters = streams.map(stream => deletions.floors.get(stream)!.counter);
-  const isAllowed = (counter: bigint) =>
-    counter >= fromCounter && Number(counter % countersPerEra) + 1000 * seconds <= deletions.shownAt;
-  return counters.length > 0 && counters.every(isAllowed) ? seconds : undefined;
+  const seconds = promiseOf(chain, round, deletions)?.seconds ?? Infinity;
+  const isOldEnough = (stream: string) => deletions.floors.get(stream)!.deletedAge >= seconds;
+  return streams.length > 0 && streams.every(isOldEnough) ? seconds : undefined;
 }
 
 /** The witnesses that claim a later purge or more batches than the reader knows of. They may be ahead, or lie. */

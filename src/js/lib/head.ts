@@ -7,7 +7,7 @@ import { readIncarnation, streamId } from './statement.js';
 
 export const streamsMax = 262_144;
 export const entryBytes = 96;
-export const headBytesMax = 185 + 2 + 255 + 64;
+export const headBytesMax = 189 + 2 + 255 + 64;
 export const forEver = 2n ** 64n - 1n;
 export const noOrder = '0'.repeat(64);
 const headTag = tag('bft.head', 2);
@@ -27,6 +27,8 @@ export interface Head {
   root: string;
   /** The id of the topic's only order, `noOrder`, or all ones for several (O12). Version 1 does not say. */
   order: string | undefined;
+  /** Each body below a floor is at least so many seconds old. */
+  deletedAge: bigint;
 }
 
 export interface Entry {
@@ -58,6 +60,7 @@ export async function readHead(
     streamCount: reader.u32(),
     root: reader.id(),
     order: hasOrder ? reader.id() : undefined,
+    deletedAge: BigInt(hasOrder ? reader.u32() : 0),
   };
   check(reader.topic() === topic, 'altered', 'A head is of another topic.');
   reader.require(head.time < year10000 && head.streamCount <= streamsMax, 'a time or count is out of range');

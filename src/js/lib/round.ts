@@ -16,6 +16,8 @@ export interface Promised {
 export interface ListedStream extends Omit<Entry, 'digest'> {
   /** The end that f + 1 entries reach. Unlike `end`, it does not count purges, so it shows what existed (H3). */
   namedEnd: bigint;
+  /** The age in seconds of what is deleted, as f + 1 heads with that floor state it. */
+  deletedAge: bigint;
   entries: (Entry | undefined)[];
 }
 
@@ -99,7 +101,7 @@ export class RoundReader {
     for (const entry of entries) {
       const { stream, publisher, counter } = entry;
       const listed = this.streams.get(stream)
-        ?? { stream, publisher, counter, floor: 0n, end: 0n, namedEnd: 0n, entries: [] };
+        ?? { stream, publisher, counter, floor: 0n, end: 0n, namedEnd: 0n, deletedAge: 0n, entries: [] };
       listed.entries[this.heads.length] = entry;
       this.streams.set(stream, listed);
     }
@@ -118,6 +120,8 @@ export class RoundReader {
       listed.end = credible(ends, faults);
       listed.namedEnd = credible(heads.map((_, i) => entries[i]?.end ?? 0n), faults);
       listed.floor = credible(heads.map((_, i) => entries[i]?.floor ?? 0n), faults);
+      const ages = heads.map((head, i) => (entries[i]?.floor ?? 0n) >= listed.floor ? head.deletedAge : 0n);
+      listed.deletedAge = credible(ages, faults);
     }
     this.heads = [];
     this.streams = new Map();

@@ -179,7 +179,8 @@ describe('a subscription', { concurrency: true, timeout: 300_000 }, () => {
   test('H4: gives each complete round the verdict of an export', async t => {
     for (const [head, expected] of [
       [{}, []], [{ purge: 5 }, ['purged']], [{ entries: [first.entry({ floor: 3 })] }, ['deleted']],
-      [{ entries: [first.entry({ floor: 3 })], age: 60 }, []],
+      [{ entries: [first.entry({ floor: 3 })], age: 60, deletedAge: 59 }, ['deleted']],
+      [{ entries: [first.entry({ floor: 3 })], age: 60, deletedAge: 60 }, []],
     ]) {
       const { verdict } = (await collect(await follow(t, [w => w.round(head)]), isEither)).at(-1);
       assert.deepEqual(verdict.reasons, expected);

@@ -7,7 +7,7 @@ import { newFile } from './support/files.js';
 import { exportOf, Order, ownedYaml } from './support/orders.js';
 import { program, run } from './support/program.js';
 import { first, linked, other } from './support/relay.js';
-import { cat, chain, keyOf, receipt, Stream, u32, Writer, zeros } from './support/signer.js';
+import { cat, chain, keyOf, receipt, u32, Writer, zeros } from './support/signer.js';
 
 const cluster = await Cluster.parse(ownedYaml);
 const [a, b, c] = first.batches;
@@ -21,11 +21,9 @@ const after = history => new Writer().record(5, chain(history.epoch, history));
 const byPublisher = (stream, statement) => stream.key.sign(statement);
 const all = { time, entries: [first.entry(), other.entry()] };
 
-/** A stream that began so many days ago, and whose first batch retention has deleted. */
-function trimmed(days, promise) {
-  const stream = new Stream({ counter: time - days * day * 1000 }).add('x', 'y');
-  return file(stream.batches.slice(1), { time, entries: [stream.entry({ floor: 1 })], ...promise });
-}
+/** A head that lacks the first batch, calls it so many days old, and promises 30 days. */
+const trimming = (days, fields) => head({ floor: 1 }, { age: 30 * day, deletedAge: days * day, ...fields });
+const trimmed = heads => file([b, c], heads);
 
 /** The first orderers place a and hand over, and their successors begin with an empty cut. */
 function handover({ withEmptyCut }) {
@@ -69,12 +67,19 @@ const cases = {
   'heads from before a restore': ['retired', file([a, b, c], head(), after(restore))],
   'heads from after a restore': ['whole', file([a, b, c], head({}, restore), after(restore))],
   'a purge': ['purged', file([a, b, c], head({}, { purge: 5 }))],
-  'a deletion': ['deleted', trimmed(40)],
+  'a deletion': ['deleted', trimmed(trimming(40, { age: 0 }))],
   'a deleted batch that it has': ['whole', file([a, b, c], head({ floor: 1 }))],
-  'a deletion that the promise allows': ['whole', trimmed(40, { age: 30 * day })],
-  'a deletion in a stream that is younger than the promised age': ['deleted', trimmed(20, { age: 30 * day })],
-  'a deletion in a stream below the promise': ['deleted', trimmed(40, { age: 30 * day, promised: time })],
-  'a deletion despite a promise for ever': ['deleted', trimmed(40, { age: -1 })],
+  'a deletion that the promise allows': ['whole', trimmed(trimming(30))],
+  'a deletion that is younger than the promised age': ['deleted', trimmed(trimming(29))],
+  'a deletion that only one head calls old': ['deleted', trimmed([trimming(40), trimming(1), trimming(1)])],
+  'a deletion that one head calls young': ['whole', trimmed([trimming(40), trimming(1), trimming(40)])],
+  'an age from a head that has deleted less': ['deleted',
+    trimmed([trimming(40), trimming(1), head({}, { age: 30 * day, deletedAge: 40 * day })])],
+  'a deletion that an earlier round calls old': ['whole',
+    new Writer().batches([b, c]).round(trimming(40), false).round(trimming(1)).finish()],
+  'an age of an earlier floor': ['deleted', new Writer().batches([c]).round(trimming(40), false)
+    .round(head({ floor: 2 }, { age: 30 * day, deletedAge: day })).finish()],
+  'a deletion despite a promise for ever': ['deleted', trimmed(trimming(40, { age: -1 }))],
   'no order, in a topic that has one': ['no-order', file([a, b, c], stating(ours, ours, ours))],
   'no order, and one head that names one': ['no-order', file([a, b, c], stating(zeros, zeros, ours))],
   'no order, and a quorum that agrees': ['whole', file([a, b, c], stating(zeros, ours, zeros, zeros))],

@@ -165,10 +165,43 @@ public sealed class ProofTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task H2_H4_an_export_is_whole_within_a_promised_age_only_once_its_deleted_messages_are_that_old()
+    {
+        await GiveShareAsync("1MB");
+        await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Rates, ["*"], ["*"]) { RetainBytes = 1 }));
+        await PublishAsync(Listed, Rates, "withdrawn", "kept");
+        await UntilAsync(async () => (await VerdictAsync())?.Reasons.Contains(PartialReason.Deleted) == true);
+
+        await PromiseAsync(TimeSpan.FromSeconds(1));
+        await UntilAsync(async () => (await VerdictAsync())?.Kind == VerdictKind.Whole);
+        await PromiseAsync(TimeSpan.FromHours(1));
+
+        HeadRound heads = null!;
+        await UntilAsync(async () =>
+            (heads = await new HeadCalls(Listed.Committees).GetRoundAsync(new Topic(Rates), Token)).Promise?.Age == TimeSpan.FromHours(1));
+        Assert.InRange(heads.Streams.Max(stream => stream.DeletedSeconds), 0U, 600U);
+        Assert.Contains(PartialReason.Deleted, (await VerdictAsync())!.Reasons);
+
+        // Retention may overtake an export.
+        async Task<ProofVerdict?> VerdictAsync()
+        {
+            try
+            {
+                using MemoryStream file = new(await ExportAsync());
+                return new ProofVerifier(Listed.Cluster).Verify(file);
+            }
+            catch (ExportGapException)
+            {
+                return null;
+            }
+        }
+    }
+
+    [Fact]
     [Trait("Category", "CI")]
     public async Task A1_A2_a_promise_outlasts_a_hoarded_purge_a_shorter_entry_and_its_admin()
     {
-        await Assert.ThrowsAsync<DirectoryException>(PromiseAsync);
+        await Assert.ThrowsAsync<DirectoryException>(() => PromiseAsync());
         ulong closed = (ulong)DateTimeOffset.UtcNow.AddSeconds(50).ToUnixTimeMilliseconds();
         await CloseAsync(Rates, closed);
         DirectoryChange hoarded = await PreparePurgeAsync(closed);
@@ -268,9 +301,9 @@ public sealed class ProofTests : DirectoryCluster
         Acme.Reload(ClusterFile.Load(Cluster.ClusterFilePath));
     }
 
-    private Task<DirectoryResult> PromiseAsync() => ChangeAsync(edit =>
+    private Task<DirectoryResult> PromiseAsync(TimeSpan? age = null) => ChangeAsync(edit =>
     {
-        edit.SetTopic(new DirectoryTopic(Rates, ["*"], ["*"]));
+        edit.SetTopic(new DirectoryTopic(Rates, ["*"], ["*"]) { RetainAge = age });
         edit.MakeAppendOnly(Rates);
     });
 

@@ -47,6 +47,7 @@ function randomHeads(random, streams, count, epoch) {
     time: start + random.below(10_000),
     purge: isCalm ? 0 : random.oneIn(3) ? random.pick([0, 10]) : purge,
     ...isCalm ? promised : promise(),
+    deletedAge: random.pick([0, 59, 60, 60, 2 ** 32 - 1]),
     entries: agreed.map(entry => !isCalm && random.oneIn(4) ? randomEntry(random, entry.stream) : entry),
     ...random.oneIn(40) && random.pick(oddities),
   }));

@@ -138,7 +138,7 @@ function head(fields) {
   const { version = 2, order = zeros } = fields;
   const statement = cat(tag('bft.head').subarray(0, 15), [version], id, u32(epoch), [witness], u64(time), nonce,
     u64(fields.purge ?? 0), u64(fields.promised ?? 0), u64(fields.age ?? 0), u32(entries.length),
-    root(leavesOf(entries)), version === 1 ? [] : order, sized(u16, topic));
+    root(leavesOf(entries)), version === 1 ? [] : cat(order, u32(fields.deletedAge ?? 0)), sized(u16, topic));
   return cat(statement, witnessKey(witness, keyEpoch(epoch, fields.restores)).sign(statement));
 }
 
