@@ -67,6 +67,9 @@ public sealed class ExportedOrder
             }
 
             _lacksCut |= cut.Cut.Height != _cut.Cut.Height + 1;
+#if PLANTED
+            _lacksCut &= !Planted.Is("former-orderers-rewrite");
+#endif
             RestsOnFormerOrderers |= _lacksCut && cut.Votes.Vote.Charter > _cut.Votes.Vote.Charter;
             _cut = cut;
         }

@@ -71,6 +71,9 @@ internal sealed class HeadRound
         foreach (HeldStream stream in file)
         {
             Sequence end = ends.GetValueOrDefault(stream.Header.Id);
+#if PLANTED
+            end = Planted.Is("hidden-batch-is-whole") ? stream.Slots.End : end;
+#endif
             if (stream.Epoch.Value >= Committee.Epoch.Value || (tips ??= CredibleTips()).Contains(stream.Last.Reference))
             {
                 yield return KeyValuePair.Create(stream.Header.Id, end < stream.Slots.End ? end : stream.Slots.End);

@@ -107,6 +107,12 @@ internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster
     private Account AccountOf(StreamHeader stream)
     {
         Account account = new(cluster().Directory.OwnerOf(stream.Topic)?.Name, cluster().SenderOf(stream), Order: null);
+#if PLANTED
+        if (Planted.Is("orderers-share-one-account") && BuiltInTopics.OrderedBy(stream.Topic.Name) is not null)
+        {
+            return account with { Order = stream.Topic };
+        }
+#endif
         return BuiltInTopics.OrderedBy(stream.Topic.Name) is null ? account : account with { Order = stream.Topic, Orderer = stream.Publisher };
     }
 
