@@ -361,6 +361,12 @@ internal abstract class RunFacts
 
     public virtual uint EpochOf(int party) => 0;
 
+    /// <summary>B2: the number of restores so far.</summary>
+    public virtual int Era => 0;
+
+    /// <summary>Returns the number of restores up to an epoch.</summary>
+    public virtual int EraOf(uint epoch) => 0;
+
     public virtual Crypto.PublicKey KeyOf(int witness, uint epoch) => WitnessKeys[witness];
 
     /// <summary>E12: tells whether a witness signs in the epoch <paramref name="now"/> with the key of an earlier root.</summary>

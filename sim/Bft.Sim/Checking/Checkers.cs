@@ -43,10 +43,14 @@ internal static class Checkers
         new Restores(),
     ];
 
-    /// <summary>Tells whether a checker applies to a run with restores. The others assume that disks keep what is durable.</summary>
-    public static bool SurvivesRestores(Checker checker) => checker
-        is Consistency or Integrity or NoDuplication or CertificateValidity or Bounded or Accountability or NoCrash or Authenticity or Restores
-            or SameRules;
+    /// <summary>Tells whether a checker applies to a run. Most assume that disks keep what is durable, which a restore breaks.</summary>
+    public static bool Applies(Checker checker, RunPlan plan) => checker switch
+    {
+        Consistency or Integrity or NoDuplication or CertificateValidity or Bounded or Accountability or NoCrash or Authenticity
+            or Restores or SameRules => true,
+        Proofs or UntilDone or StaysPurged or Verdicts or Hoard or CombinedProgress => plan.IsCombined || !plan.HasRestores,
+        _ => plan is { IsCombined: false, HasRestores: false },
+    };
 
     /// <exception cref="ArgumentException">There is no such checker.</exception>
     public static int ExitCodeOf(string name) => Array.IndexOf(Names, name) is var index and >= 0

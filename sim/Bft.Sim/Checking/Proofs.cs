@@ -13,11 +13,13 @@ namespace Bft.Sim;
 internal sealed class Proofs : Checker
 {
     private const long Second = 1_000_000_000;
+    private const int EraBits = 44;
     private const ulong Unconfirmed = (1UL << 62) - 1;
 
     private readonly Dictionary<(StreamId Stream, int Witness), ulong> _endsAtBegin = [];
     private readonly Dictionary<StreamId, ulong> _floors = [];
-    private readonly List<(SeenRecord Record, long CompleteAt)> _promises = [];
+    private readonly List<Binding> _promises = [];
+    private readonly HashSet<(Topic Topic, ulong Counter, int Era)> _purges = [];
     private readonly List<(int Witness, long At)> _starts = [];
     private Topic _topic;
     private bool _hasLostMemory;
@@ -26,7 +28,7 @@ internal sealed class Proofs : Checker
 
     public override bool HoldsBeyondModel => false;
 
-    private TopicHistory History => field ??= new TopicHistory(Facts);
+    public TopicHistory History => field ??= new TopicHistory(Facts);
 
     private IEnumerable<SeenRecord> Published => Facts.Changes.Records.Where(record => record.Kind == SeenRecord.Promise);
 
@@ -36,6 +38,11 @@ internal sealed class Proofs : Checker
         {
             History.OnRecord(record);
             _hasLostMemory |= record is LostMemoryRecord;
+            foreach (PurgeMark purge in record is PurgeRecord purged && Facts.IsCorrect(witness) ? purged.Marks : [])
+            {
+                _purges.Add((purge.Topic, purge.Counter, Facts.EraOf(Facts.EpochOf(witness))));
+                CheckPurges();
+            }
         }
     }
 
@@ -51,10 +58,10 @@ internal sealed class Proofs : Checker
     {
         foreach (SeenRecord promise in Published.Where(record => record.Slot == change))
         {
-            _promises.Add((promise, Facts.Now));
+            _promises.Add(new Binding(promise.Name, promise.Seconds, Facts.Now, Facts.Era) { Change = change });
 
-            // A2: only the owner's own closings, and the word of f + 1 witnesses after a loss of data, leave streams out.
-            ulong open = Facts.Changes.HighestClosingOf(promise.Name) + 1;
+            // A2: only the owner's own closings, a restore, and the word of f + 1 witnesses after a loss of data, leave streams out.
+            ulong open = Math.Max(Facts.Changes.HighestClosingOf(promise.Name) + 1, (ulong)Facts.Era << EraBits);
             if (promise.Version != Unconfirmed && promise.Version > open && !_hasLostMemory)
             {
                 Fail($"The promise of '{promise.Name}' begins at {promise.Version}, although no stream from {open} on is closed (A2).");
@@ -81,7 +88,8 @@ internal sealed class Proofs : Checker
     {
         IEnumerable<SeenRecord> purges = Facts.Changes.Records.Where(
             record => record.Kind == SeenRecord.Purge && Facts.Organisations.Any(owner => OwnRules.Counts(record, owner)));
-        foreach (SeenRecord promise in Published.Where(one => purges.Any(purge => purge.Name == one.Name && purge.Version >= one.Version)))
+        foreach (SeenRecord promise in Published.Where(one => purges.Any(purge =>
+            purge.Name == one.Name && purge.Version >= one.Version && purge.Version >> EraBits == one.Version >> EraBits)))
         {
             Fail($"A quorum has called '{promise.Name}' append-only from the counter {promise.Version}, and has signed a purge above it (A2).");
         }
@@ -128,18 +136,55 @@ internal sealed class Proofs : Checker
             }
         }
 
-        if (purgedUpTo > Facts.Purges.CounterOf(_topic) || (promise is not null && !IsMade(promise)))
+        if (purgedUpTo > Facts.Purges.CounterOf(_topic) || (promise is not null && !IsMade(_topic, promise)))
         {
             Fail($"An export of '{_topic}' states a purge or a promise that nobody has made (H2).");
         }
     }
 
+    /// <summary>B7: a verdict has stated a promise, which must hold from now on, until the next restore.</summary>
+    public void OnPromiseStated(Topic topic, AppendOnlyPromise promise, int era)
+    {
+        if (!IsMade(topic, promise))
+        {
+            Fail($"An export of '{topic}' states a promise that nobody has made (H2).");
+        }
+
+        Binding stated = new(topic.Name, (ulong)(promise.Age?.TotalSeconds ?? 0), 0, era) { FirstCounter = promise.FirstCounter };
+        if (!_promises.Exists(known => known with { Since = 0 } == stated))
+        {
+            _promises.Add(stated with { Since = Facts.Now });
+            CheckPurges();
+        }
+    }
+
+    /// <summary>Returns the highest floor that a correct witness has had.</summary>
+    public ulong FloorOf(StreamId stream) => _floors.GetValueOrDefault(stream);
+
+    /// <summary>A1: returns the highest age that a witness can give a slot, in nanoseconds. Each start counts as a second.</summary>
+    public long AgeOf(StreamHistory stream, ulong slot)
+    {
+        long certifiedAt = stream.CertifiedAt.ElementAtOrDefault((int)slot);
+        int starts = _starts.Where(start => start.At > certifiedAt).CountBy(start => start.Witness)
+            .Select(witness => witness.Value).DefaultIfEmpty().Max();
+        return Facts.Now - certifiedAt + (starts * Second);
+    }
+
+    private void CheckPurges()
+    {
+        foreach (Binding stated in _promises.Where(promise => promise.Change is null && _purges.Any(
+            purge => purge.Topic.Name == promise.Topic && purge.Era == promise.Era && purge.Counter >= promise.FirstCounter)))
+        {
+            Fail($"A verdict calls '{stated.Topic}' append-only from the counter {stated.FirstCounter}, and a purge reaches that (A2).");
+        }
+    }
+
     private bool IsPurged(StreamHeader stream) => stream.Incarnation.Counter <= Facts.Purges.CounterOf(stream.Topic);
 
-    private bool IsMade(AppendOnlyPromise stated)
+    private bool IsMade(Topic topic, AppendOnlyPromise stated)
     {
         Facts.Probe("export states a promise (A2)", -1);
-        SeenRecord[] made = [.. Published.Where(one => one.Name == _topic.Name)];
+        SeenRecord[] made = [.. Published.Where(one => one.Name == topic.Name)];
         return made.Any(one => one.Version <= stated.FirstCounter) && made.Any(one => one.Seconds == 0 || one.Seconds >= stated.Age?.TotalSeconds);
     }
 
@@ -166,13 +211,24 @@ internal sealed class Proofs : Checker
         }
 
         long certifiedAt = stream.CertifiedAt.ElementAtOrDefault((int)floor - 1);
-        int starts = _starts.Where(start => start.At > certifiedAt).CountBy(start => start.Witness)
-            .Select(witness => witness.Value).DefaultIfEmpty().Max();
-        long age = Facts.Plan.HasClockJumps || Facts.Plan.PausePpm > 0 ? long.MaxValue : Facts.Now - certifiedAt + (starts * Second);
-        if (_promises.Exists(one => one.Record.Name == stream.Header!.Topic.Name && one.CompleteAt < certifiedAt
-            && (one.Record.Seconds == 0 || age < (long)one.Record.Seconds * Second)))
+        long age = Facts.Plan.HasClockJumps || Facts.Plan.PausePpm > 0 ? long.MaxValue : AgeOf(stream, floor - 1);
+        if (_promises.Exists(one => one.Topic == stream.Header!.Topic.Name && one.Since < certifiedAt && Binds(one, party)
+            && stream.Header.Incarnation.Counter >= one.FirstCounter && (one.Seconds == 0 || age < (long)one.Seconds * Second)))
         {
             Fail($"{NameOf(party)} has deleted or skipped slot {floor - 1} of {id}, although its topic is append-only (A3).", party);
         }
+    }
+
+    /// <summary>B4: a restore may lose a promise, which then binds only the witnesses that have it again.</summary>
+    private bool Binds(Binding promise, int party) => promise.Era == Facts.Era
+        || (promise.Change is { } change && Facts.Changes.Rules.GetValueOrDefault(party)?.HasRead(change) == true);
+
+    /// <summary>A promise that is complete or stated since a time. With 0 seconds it holds for ever.</summary>
+    private sealed record Binding(string Topic, ulong Seconds, long Since, int Era)
+    {
+        /// <summary>The change that has made it, or null if a verdict has stated it.</summary>
+        public Slot? Change { get; init; }
+
+        public ulong FirstCounter { get; init; }
     }
 }

@@ -35,7 +35,10 @@ internal sealed class Restores : Checker
     private IEnumerable<int> Core => Enumerable.Range(0, Facts.Parties.Count).Where(Facts.IsInCore);
 
     /// <summary>A member may find its disk damaged when it starts, and then shows its snapshot to nobody.</summary>
-    private IEnumerable<(int Witness, BatchRef Tip)> Due => _due.Where(one => Facts.IsReliable(one.Witness));
+    private IEnumerable<(int Witness, BatchRef Tip)> Due => _due.Where(one => Facts.IsReliable(one.Witness) && !Facts.Purges.IsPurged(one.Tip.Stream));
+
+    /// <summary>X1: a closing can lose a batch whose certificate no correct witness has yet.</summary>
+    private IEnumerable<BatchRef> Covered => _covered.Where(batch => !Facts.Changes.IsClosed(batch.Stream));
 
     /// <param name="epoch">The epoch that the restore begins.</param>
     /// <param name="isCalm">Whether the members can reach each other until they have taken over.</param>
@@ -111,7 +114,7 @@ internal sealed class Restores : Checker
 
     public override void OnSkipped(int receiver, Skipped skipped)
     {
-        bool isKept = Due.Select(one => one.Tip).Concat(_covered).Any(tip => tip.Stream == skipped.Stream && tip.Sequence >= skipped.First);
+        bool isKept = Due.Select(one => one.Tip).Concat(Covered).Any(tip => tip.Stream == skipped.Stream && tip.Sequence >= skipped.First);
         bool isCurrent = Facts.EpochOf(receiver) >= _epoch;
         if (skipped.IsLost ? _era == 0 || (isKept && isCurrent) : isKept && isCurrent && !Facts.Plan.HasRetention)
         {
@@ -176,7 +179,7 @@ internal sealed class Restores : Checker
             yield return $"{NameOf(publisher)} still waits for its batches to be certified after the restore (B5).";
         }
 
-        foreach (BatchRef batch in Due.Select(one => one.Tip).Concat(_covered).Where(batch => !witnesses.All(one => Stores(one, batch.Slot))))
+        foreach (BatchRef batch in Due.Select(one => one.Tip).Concat(Covered).Where(batch => !witnesses.All(one => Stores(one, batch.Slot))))
         {
             yield return $"Not all witnesses of the core store {batch}.";
         }

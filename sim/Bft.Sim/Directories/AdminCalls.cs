@@ -10,7 +10,7 @@ namespace Bft.Sim;
 internal sealed record DirectoryReply(WitnessIndex Witness, DirectoryFrame Frame, DirectoryAnswer Answer);
 
 /// <summary>Lets an admin's command await simulated events, one at a time. The command goes on within the event.</summary>
-internal sealed class AdminCalls(AdminParty admin)
+internal sealed class AdminCalls(CommandingAdmin admin)
 {
     private const int GraceMs = 100;
 

@@ -3,7 +3,6 @@ using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Wire.Frames;
 
 namespace Bft.Sim;
 
@@ -13,33 +12,25 @@ namespace Bft.Sim;
 /// change is finished after a later command. The lease is not renewed, so slow commands lose it.
 /// </remarks>
 internal sealed partial class AdminParty(SimulatedCluster cluster, int id, string name, bool isRemoved)
-    : DirectoryParty(cluster, id, name), IAdminHost
+    : CommandingAdmin(cluster, id, name), IAdminHost
 {
     private const int AskEveryMs = 300;
-    private const int LeaseTimeoutMs = 2000;
 
     private readonly DirectoryState _state = new(cluster.Cluster, cluster.Committee.Limits, cluster.Scheme);
     private readonly List<Slot> _unconfirmed = [];
-    private Committee _known = cluster.Committee;
     private ClusterFile _settings = null!;
     private CommandStory _story = null!;
     private Task? _command;
-    private (Epoch Epoch, DirectoryReply[] Grants) _lease;
     private VerifiedBatch? _abandoned;
     private Topic? _doomed;
     private int _left = cluster.Plan.AdminCommands;
-    private ulong _ticket;
     private long _askAt;
 
-    public override Committee Known => _known;
+    public override bool IsDone => _left == 0 && _command is null;
 
-    public bool IsDone => _left == 0 && _command is null;
-
-    public ClusterFile Settings => _settings.Committee == _known ? _settings : _settings = _settings.With(_known);
+    public ClusterFile Settings => _settings.Committee == Known ? _settings : _settings = _settings.With(Known);
 
     public IReadOnlyList<Slot> Tips => [.. _state.TipsOf("a")];
-
-    private AdminCalls Calls => field ??= new AdminCalls(this);
 
     private bool IsLeaving => _left == 0 && isRemoved;
 
@@ -48,29 +39,6 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
     {
         _doomed = topic;
         _left++;
-    }
-
-    public override void Adopt(Committee newest)
-    {
-        _known = newest;
-        Calls.OnCommittee();
-        Cluster.Network.CloseAllOf(this);
-    }
-
-    public override void OnMessage(Connection connection, byte[] bytes) => Calls.OnMessage(connection, bytes);
-
-    public async Task AcquireLeaseAsync()
-    {
-        DirectoryReply[] grants = await Calls.AskAsync(LeaseFrame(LeaseStep.Request), reply => !reply.Frame.MustWait).ConfigureAwait(false);
-        _lease = (_known.Epoch, grants);
-    }
-
-    public async Task<bool> HoldsLeaseAsync()
-    {
-        bool Confirms(DirectoryReply reply) => !reply.Frame.MustWait
-            && Array.Exists(_lease.Grants, grant => grant.Witness == reply.Witness && grant.Frame.Term == reply.Frame.Term);
-        DirectoryReply[] replies = await Calls.AskAsync(LeaseFrame(LeaseStep.Renew), Confirms, SteadyMs + LeaseTimeoutMs).ConfigureAwait(false);
-        return replies.Length >= _known.Size.Responsive && _lease.Epoch == _known.Epoch;
     }
 
     public async Task RefreshAsync(bool hasPublished)
@@ -97,24 +65,13 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
             World.PauseReaders(topic, NextLot());
         }
 
-        bool Counts(DirectoryReply reply) => reply.Answer.HasApplied && reply.Answer.Allows(Key, records);
-        DirectoryFrame frame = new(default, question.Encode());
-        DirectoryReply[] replies = await (question.Purges is [] ? Calls.AskAsync(frame, Counts) : Calls.AskAllAsync(frame, Counts)).ConfigureAwait(false);
+        IReadOnlyDictionary<WitnessIndex, DirectoryAnswer> answers = await AskMembersAsync(question, records).ConfigureAwait(false);
         ReportComplete([.. _unconfirmed.Intersect(question.Tips)]);
-        return replies.ToDictionary(reply => reply.Witness, reply => reply.Answer);
+        return answers;
     }
 
-    public async Task<PurgeConsent> ConsentAsync(DirectoryEdit edit, List<DirectoryRecord> purges)
-    {
-        DirectoryReply[] replies = await Calls.AskAsync(
-            new DirectoryFrame(default, new DirectoryQuestion([], []) { Purges = purges }.Encode()),
-            reply => reply.Answer.Consent is { } signature && PurgeConsent.IsGiven(
-                _known, PurgeConsent.Statement(_known, Key, "a", purges), reply.Witness, signature, Cluster.Scheme),
-            Cluster.Plan.HasProofs || !_story.ClosesStreams ? SteadyMs + LeaseTimeoutMs : long.MaxValue).ConfigureAwait(false);
-        return replies.Length < _known.Size.Quorum
-            ? throw new DirectoryException("Too few witnesses consent to the purge.")
-            : new PurgeConsent(_known.Epoch, [.. replies.Select(reply => (reply.Witness, reply.Answer.Consent!.Value))]);
-    }
+    public Task<PurgeConsent> ConsentAsync(DirectoryEdit edit, List<DirectoryRecord> purges) =>
+        CollectConsentAsync("a", purges, Cluster.Plan.HasProofs || !_story.ClosesStreams ? SteadyMs + LeaseTimeoutMs : long.MaxValue);
 
     public async Task<List<Slot>> PublishAsync(List<DirectoryChange> changes)
     {
@@ -129,7 +86,7 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
         {
             _abandoned = Sign(changes[0], NewStream(ClusterDirectory.Topic, ref lot));
             _story.Published.Add(_abandoned.Reference.Slot);
-            Send(lot.Of(_known.Members).Value, FrameOf(_abandoned));
+            Send(lot.Of(Known.Members).Value, FrameOf(_abandoned));
             throw new OperationCanceledException("The change has reached one witness.");
         }
 
@@ -204,7 +161,7 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
         }
 
         _left--;
-        _ticket = (ulong)((ClockMs << 8) + Id);
+        TakeTicket();
         _story = new CommandStory(Id, Cluster.Now, ClosesStreams: lot.Below(6) > 0);
         _command = RunAsync(edit);
     }
@@ -227,11 +184,7 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
 
         _unconfirmed.Clear();
         Cluster.Checks.ForEach(check => check.OnCommandEnded(_story));
-        foreach (WitnessIndex witness in _known.Members)
-        {
-            Ask(witness.Value, ChannelKind.Directory, LeaseFrame(LeaseStep.Release));
-        }
-
+        ReleaseLease();
         if (IsLeaving)
         {
             World.RemoveAdmin(this);
@@ -313,9 +266,6 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
         edit.KeepUntilDone(topic.Name, World.Consumers.Take(lot.Of([1, 2, 2])).Select(consumer => consumer.Name));
     }
 
-    private DirectoryFrame LeaseFrame(LeaseStep step) =>
-        new(default, new DirectoryQuestion([], []).Encode()) { Step = step, Ticket = _ticket };
-
     private void ReportComplete(Slot[] changes)
     {
         foreach (Slot change in changes)
@@ -334,7 +284,7 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
         {
             if (batch.Sequence >= _state.NextOf(batch.Statement.Statement.Header) && Cluster.Changes.IsReadable(batch))
             {
-                _state.Read(batch.Statement.Statement, batch.Body, _known, out _);
+                _state.Read(batch.Statement.Statement, batch.Body, Known, out _);
             }
         }
 

@@ -83,6 +83,9 @@ internal abstract class DirectoryParty(SimulatedCluster cluster, int id, string 
         return batch;
     }
 
+    /// <summary>B2: its next change begins a stream.</summary>
+    protected void LeaveStream() => _changes = null;
+
     protected void ResendChanges()
     {
         foreach (VerifiedBatch batch in _changes?.Batches.Where(one => !Cluster.Changes.IsReadable(one)).Take(2) ?? [])

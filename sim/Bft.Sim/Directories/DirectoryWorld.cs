@@ -59,6 +59,13 @@ internal sealed class DirectoryWorld
             second = second with { Admins = [.. second.Admins, parties[UsualParties].PublicKey], ClientsMax = 8, TopicsMax = 4 };
         }
 
+        if (cluster.Plan.IsCombined)
+        {
+            long share = cluster.Plan.HasJunkOrderer ? CombinedWorld.SmallShareBytes : int.MaxValue;
+            first = first with { Topics = ["a/*", "topic-0"], RetainBytes = share };
+            second = second with { Topics = ["b/*", "topic-1"], RetainBytes = share };
+        }
+
         Organisations = [first, second];
         _withoutSecond = [first with { Admins = [first.Admins[0]] }, Organisations[1]];
 
@@ -89,7 +96,7 @@ internal sealed class DirectoryWorld
 
     public DirectoryClient Sign(int client, string name) => DirectoryClient.Sign(name, _keys[client], _cluster.Cluster);
 
-    public IEnumerable<Party> NewParties(int first) =>
+    public IEnumerable<Party> NewParties(int first) => _cluster.Combined?.NewMembers(first) ??
     [
         new Tenant(_cluster, first, "S0", isStranger: true),
         .. NewAdmins(first + 1),

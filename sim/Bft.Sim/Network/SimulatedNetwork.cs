@@ -140,7 +140,7 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
 
         // An old answer on a new call would be a witness's lie. TLS rules that out, and only the auditor
         // and the admins rely on it.
-        bool isRepeated = lot.Chance(plan.OldDuplicatePpm) && mayFail && connection.Client is not (AuditorParty or AdminParty);
+        bool isRepeated = lot.Chance(plan.OldDuplicatePpm) && mayFail && connection.Client is not (AuditorParty or ReadingClient or CommandingAdmin);
         if (IsCut(from.Id, to.Id) || isLost)
         {
             connection.FirstLost ??= message;
@@ -262,7 +262,7 @@ internal sealed class SimulatedNetwork(Simulation simulation, RunPlan plan, Fram
             connection.BytesToClient -= arrival.Bytes.Length;
         }
 
-        if (to is AuditorParty && arrival.Message > connection.FirstLost)
+        if (to is AuditorParty or ReadingClient && arrival.Message > connection.FirstLost)
         {
             // A real call breaks where a frame is lost, so a list cannot lose its middle.
             Close(connection);

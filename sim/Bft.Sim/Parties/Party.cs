@@ -8,8 +8,10 @@ namespace Bft.Sim;
 /// <summary>One process of a run, with a disk that outlives it. Its runs are lives; nothing of an earlier life reaches a later one but by the disk.</summary>
 internal abstract class Party(SimulatedCluster cluster, int id, string name)
 {
+    /// <summary>A correct clock at the start of a run. Unit: milliseconds since 1970.</summary>
+    public const long StartMs = 1_750_000_000_000;
+
     private const long Millisecond = 1_000_000;
-    private const long Epoch = 1_750_000_000_000; // the clock at the start of a run, ms since 1970
 
     private TickSchedule _ticks = new();
 
@@ -48,7 +50,7 @@ internal abstract class Party(SimulatedCluster cluster, int id, string name)
     public SimulatedDisk Disk { get; set; } = new();
 
     /// <summary>Its clock. Unit: milliseconds since 1970.</summary>
-    public long ClockMs => Epoch + (Cluster.Simulation.Now / Millisecond) + ClockOffset;
+    public long ClockMs => StartMs + (Cluster.Simulation.Now / Millisecond) + ClockOffset;
 
     /// <summary>What no jump of the clock moves: hosts time their calls by it. Unit: milliseconds.</summary>
     public long SteadyMs => Cluster.Simulation.Now / Millisecond;

@@ -13,7 +13,7 @@ internal partial class WitnessParty
     private IReadOnlyList<Organisation> _organisations = [];
     private ClusterDirectory? _directory;
     private StorageShares? _shares;
-    private LeaseQueue _lease = null!; // only organisation a asks for one
+    private Dictionary<string, LeaseQueue> _leases = [];
 
     private DirectoryLiar? DirectoryLiar => IsByzantine && Cluster.Directory is not null && this is not SilentWitness
         ? field ??= new DirectoryLiar(Cluster, this)
@@ -32,7 +32,7 @@ internal partial class WitnessParty
             WorkPerTick = hasTinyShares ? DirectoryWorld.WorkPerTick : DirectoryKeeper.UsualWorkPerTick,
         };
         _keeper.Held.UnreadBytesMax = Correspondence.UnreadBytesMax;
-        _lease = new LeaseQueue(firstTerm: (ulong)Life << 32);
+        _leases = [];
         _keeper.Start(ClockMs);
     }
 
@@ -81,7 +81,7 @@ internal partial class WitnessParty
     {
         if ((Cluster.Plan.HasProofs || Cluster.Plan.HasConsumers) && Index.Value == Cluster.Plan.ChaosMilliseconds % 7)
         {
-            _keeper.WorkPerTick = Cluster.IsHealed ? DirectoryKeeper.UsualWorkPerTick : 0;
+            _keeper.WorkPerTick = Cluster.IsHealed || Cluster.Faults.IsPaused ? DirectoryKeeper.UsualWorkPerTick : 0;
         }
     }
 
@@ -116,9 +116,10 @@ internal partial class WitnessParty
         }
         else if (request.Step != LeaseStep.None)
         {
-            if (File.Directory.ManagedBy(connection.Client.Key) is not null)
+            if (File.Directory.ManagedBy(connection.Client.Key) is { } managed)
             {
-                ulong? term = _lease.Take(request.Step, request.Ticket, SteadyMs);
+                _leases.TryAdd(managed.Name, new LeaseQueue(firstTerm: (ulong)Life << 32));
+                ulong? term = _leases[managed.Name].Take(request.Step, request.Ticket, SteadyMs);
                 DirectoryFrame answer = _keeper.Answer(question, connection.Client.Key, Role);
                 Send(connection, answer with { Term = term ?? 0, MustWait = term is null });
             }

@@ -59,6 +59,45 @@ internal static class Extras
         WitnessesKeepingAll = 0,
     };
 
+    /// <summary>Clocks differ but never jump, because the times of a verdict rest on them (H2).</summary>
+    public static RunPlan Combined(PlanLot lot, RunPlan plan)
+    {
+        (int first, int next, bool hasJunk) = lot.Of(
+            Knob.Orderers, (0, 0, false), (0, 0, false), (0, 0, false), (0, 0, false), (0, 0, false), (0, 0, false), (1, 0, false),
+            (1, 0, false), (1, 1, false), (1, 1, false), (1, 1, false), (1, 1, false), (4, 0, false), (4, 1, false), (1, 4, false), (4, 0, true));
+        int changes = lot.Of(Knob.Changes, 0, 0, 1, 1, 1, 2);
+        int chaos = (2 * lot.Between(Knob.Chaos, 3_500, 4_500)) + (lot.Sometimes(Knob.DiskIsShort, 1, 8) ? 1 : 0);
+        return plan with
+        {
+            IsCombined = true,
+            HasProofs = true,
+            HasPurges = true,
+            HasConsumers = true,
+            AdminCommands = lot.Of(Knob.AdminCommands, 2, 2, 3),
+            AuditEveryMilliseconds = 2_000,
+            Orderers = first,
+            NextOrderers = next,
+            HasJunkOrderer = hasJunk,
+            Changes = changes,
+            HasRestores = changes > 0 && lot.Sometimes(Knob.RestoresAreOn, 3, 5),
+            Joiners = changes > 0 ? lot.Of(Knob.Joiners, 0, 1, 1, 4) : 0,
+            Topics = 2,
+            Publishers = 3,
+            Receivers = 0,
+            Broadcasts = 12,
+            BroadcastEveryMicroseconds = chaos * 210,
+            PayloadBytes = 200,
+            RetainBytes = lot.Sometimes(Knob.RetainIsOn, 1, 2) ? lot.Between(Knob.Retain, 300, 1_500) : 0,
+            LiveIncarnations = 16,
+            PublisherCrashPpm = lot.Of(Knob.PublisherCrash, 0, 10_000),
+            PublisherWipePpm = 500_000,
+            ClockSkewMilliseconds = lot.Of(Knob.Skew, 0, 0, 300),
+            TickMilliseconds = 100,
+            ChaosMilliseconds = chaos,
+            QuietMilliseconds = 500,
+        };
+    }
+
     public static RunPlan Attacks(PlanLot lot, RunPlan plan)
     {
         // Only a witness that lies can forge replies, so seeds that have one forge more often.

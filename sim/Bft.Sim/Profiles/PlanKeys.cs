@@ -128,6 +128,10 @@ internal static class PlanKeys
         new("StopsAtGaps", 0, 1, 0, "true: receivers stop at a gap, and start again when it is accepted"),
         new("HasConsumers", 0, 1, 0, "true: topics keep messages until their consumers are done, and disks run short of room"),
         new("HasHostileOrganisation", 0, 1, 0, "true: one organisation fills its tiny shares of memory, time, streams and disk"),
+        new("IsCombined", 0, 1, 0, "true: an honest and a hostile organisation own a topic each, and a relay forges proofs"),
+        new("Orderers", 0, 4, 0, "first orderers of the honest organisation's topic; with 0 it has no order"),
+        new("NextOrderers", 0, 4, 0, "orderers that replace the first ones"),
+        new("HasJunkOrderer", 0, 1, 0, "true: one of four orderers fills the owner's share with junk"),
         new("CarriesCertificates", 0, 1, 0, "true: certificates wait for the next batch and travel with it"),
         new("Changes", 0, 8, 0, "changes of committee, which add, remove and replace witnesses and keys"),
         new("Joiners", 0, 12, 0, "further witnesses, which the changes may add"),
@@ -148,11 +152,26 @@ internal static class PlanKeys
         : plan.HasPurges && !plan.HasProofs && plan.AuditEveryMilliseconds > 0 ? "hasPurges needs hasProofs, or 0 for auditEveryMilliseconds"
         : plan.HasHostileOrganisation && (plan.AdminCommands == 0 || plan.RetainBytes + (long)plan.RetainMilliseconds > 0)
             ? "hasHostileOrganisation needs adminCommands, and 0 for retainBytes and retainMilliseconds"
-        : plan.HasRestores && (plan.Changes == 0 || plan.AdminCommands > 1 || plan.AuditEveryMilliseconds + plan.LocalBytes + plan.TheftPpm > 0)
-            ? "hasRestores needs changes, and does not go with adminCommands above 1, auditEveryMilliseconds, localBytes or theftPpm."
-        : plan.HasConsumers && (plan.AdminCommands == 0 || plan.HasHostileOrganisation || plan.HasProofs)
+        : WhyNotCombined(plan) is { } why ? why
+        : plan.HasRestores && (plan.Changes == 0 || plan.LocalBytes + plan.TheftPpm > 0)
+            ? "hasRestores needs changes, and does not go with localBytes or theftPpm"
+        : plan is { HasRestores: true, IsCombined: false } && (plan.AdminCommands > 1 || plan.AuditEveryMilliseconds > 0)
+            ? "without isCombined, hasRestores does not go with adminCommands above 1, or with auditEveryMilliseconds"
+        : plan is { HasConsumers: true, IsCombined: false } && (plan.AdminCommands == 0 || plan.HasHostileOrganisation || plan.HasProofs)
             ? "hasConsumers needs adminCommands, and false for hasHostileOrganisation and hasProofs"
         : plan.Changes > 0 && plan.Byzantine.Count > plan.FaultyMax ? $"with changes, {Byzantine} names at most f witnesses"
         : plan.DelayMinMicroseconds > plan.DelayMaxMicroseconds ? "delayMinMicroseconds is above delayMaxMicroseconds"
             : null;
+
+    private static string? WhyNotCombined(RunPlan plan) => plan switch
+    {
+        { IsCombined: false, Orderers: > 0 } => "orderers needs isCombined",
+        { Orderers: 0, NextOrderers: > 0 } => "nextOrderers needs orderers",
+        { HasJunkOrderer: true } and not { Orderers: 4, NextOrderers: 0 } => "hasJunkOrderer needs 4 for orderers and 0 for nextOrderers",
+        { IsCombined: true } and not { Topics: 2, HasProofs: true, HasConsumers: true, AdminCommands: > 0, AuditEveryMilliseconds: > 0 } =>
+            "isCombined needs 2 topics, hasProofs, hasConsumers, adminCommands and auditEveryMilliseconds",
+        { IsCombined: true } and ({ HasClockJumps: true } or { HasSmallLimits: true } or { HasHostileOrganisation: true }) =>
+            "isCombined does not go with clockJumpPpm, daysPassPpm, hasSmallLimits or hasHostileOrganisation",
+        _ => null,
+    };
 }

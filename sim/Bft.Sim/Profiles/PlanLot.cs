@@ -135,6 +135,9 @@ internal enum Knob
     PurgesAreOn,
     HostileOrganisationIsOn,
     CarriesCertificates,
+    Orderers = 1100,
+    RestoresAreOn,
+    DiskIsShort,
 }
 
 /// <summary>The chance of a plan: stream Plan of the run's own seed.</summary>

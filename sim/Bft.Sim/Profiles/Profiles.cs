@@ -26,6 +26,8 @@ internal static class Profiles
 
     public const string Gaps = "gaps";
 
+    public const string Combined = "combined";
+
     public const string BeyondF = "beyond-f";
 
     /// <summary>In the order of --help.</summary>
@@ -47,6 +49,7 @@ internal static class Profiles
         (UntilDone, "topics keep messages for consumers, and disks fill, under the faults of other profiles"),
         (Restores, "all witnesses are restored from snapshots of different times, also between changes of committee"),
         (Gaps, "cursors stop where retention or a restore has taken unread batches, until that is accepted"),
+        (Combined, "owners, orderers, retention, changes of committee and restores together, while a relay forges proofs"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
         (Groups, "consumer groups with crashes, stalls, retention and failing jobs; no witnesses are simulated"),
         (Gateways, "gateways that take over from each other, with crashes, stalls, partitions, wrong clocks and liars"),
@@ -90,6 +93,11 @@ internal static class Profiles
             return Extras.Proofs(lot, RetentionPolicies(lot, DrawSmall(lot, seed)));
         }
 
+        if (name == Combined)
+        {
+            return DrawCombined(lot);
+        }
+
         if (name == UntilDone)
         {
             return Extras.Consumers(RetentionPolicies(lot, DrawSmall(lot, seed)));
@@ -131,6 +139,29 @@ internal static class Profiles
             Broadcasts = broadcasts,
             BroadcastEveryMicroseconds = plan.ChaosMilliseconds * 1_000 / broadcasts * plan.Publishers,
         };
+    }
+
+    /// <summary>Many features share each run, so its faults are mild enough for commands to succeed during the chaos.</summary>
+    private static RunPlan DrawCombined(PlanLot lot)
+    {
+        RunPlan plan = Disks(lot, Crashes(lot, Network(lot, Cluster(lot), half: true), half: true), half: true);
+        int witnesses = lot.Sometimes(Knob.Witnesses, 9, 10) ? 4 : lot.Of(Knob.ByzantineCount, 5, 5, 7);
+        int liars = lot.Sometimes(Knob.ByzantineIsOn, 4, 5) ? (witnesses - 1) / 3 : 0;
+        return Extras.Combined(lot, plan with
+        {
+            Witnesses = witnesses,
+            Byzantine = lot.Sometimes(Knob.Byzantine, 1, 2) ? [.. Enumerable.Repeat(AdversaryKind.Colluder, liars)] : Kinds(lot, liars),
+            IsOrdered = true,
+            LossPpm = Math.Min(plan.LossPpm, 5_000),
+            DelayMaxMicroseconds = Math.Min(plan.DelayMaxMicroseconds, 5_000),
+            CrashPpm = Math.Min(plan.CrashPpm, 3_000),
+            CrashAllPpm = Math.Min(plan.CrashAllPpm, 5_000),
+            CrashAtCommitPpm = Math.Min(plan.CrashAtCommitPpm, 5_000),
+            DiskFailPpm = Math.Min(plan.DiskFailPpm, 3_000),
+            DiskFullPpm = Math.Min(plan.DiskFullPpm, 3_000),
+            CheckpointPpm = Math.Min(plan.CheckpointPpm, 20_000),
+            StoreRotPpm = 0,
+        });
     }
 
     private static RunPlan DrawFaults(string name, ulong seed)

@@ -31,7 +31,7 @@ internal sealed class BugSearch(string bug, ShrinkLimits limits)
 
     private static readonly string[] Rotation = ["swarm", "byzantine", "storage", "network", "liveness", "checkpoint-before-certificate", "certified-for-its-publisher-alone", "tiering", "committee",
         "committee-hidden-certificate", "committee-forgotten-stream", "committee-stolen-keys", Profiles.Directory, Profiles.Proofs,
-        Profiles.UntilDone, Profiles.Restores, Profiles.HandOvers, Profiles.Gaps, "mail-and-dead-letters",
+        Profiles.UntilDone, Profiles.Restores, Profiles.HandOvers, Profiles.Gaps, Profiles.Combined, "mail-and-dead-letters",
         "cursor-meets-other-history"];
 
     private string? ModelProfile => bug.Split('-')[0] switch

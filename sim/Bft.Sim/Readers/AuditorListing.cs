@@ -7,7 +7,7 @@ using Bft.Wire.Frames;
 namespace Bft.Sim;
 
 /// <summary>One query to all witnesses. It stands in for the client's gRPC calls and their timeouts.</summary>
-internal sealed class AuditorListing(SimulatedCluster cluster, AuditorParty auditor, QueryFrame query) : IAuditorCalls
+internal sealed class AuditorListing(SimulatedCluster cluster, Party auditor, QueryFrame query) : IAuditorCalls
 {
     private const long TimeoutMs = 3_000;
     private const long GraceMs = 100;
@@ -23,7 +23,7 @@ internal sealed class AuditorListing(SimulatedCluster cluster, AuditorParty audi
 
     public bool IsOver => _endsAt is { } end && (_calls.Count == 0 || auditor.SteadyMs >= end);
 
-    private CommitteeSize Size => auditor.Known.Size;
+    private CommitteeSize Size => auditor.Known!.Size;
 
     public bool OnOpened(Connection connection)
     {
@@ -56,7 +56,7 @@ internal sealed class AuditorListing(SimulatedCluster cluster, AuditorParty audi
             _calls.Remove(connection);
             if (query.HeadNonce is not null)
             {
-                if (ListedHead.Verify(whole, query, auditor.Known, new WitnessIndex(connection.Server.Identity), cluster.Scheme) is not { } head)
+                if (ListedHead.Verify(whole, query, auditor.Known!, new WitnessIndex(connection.Server.Identity), cluster.Scheme) is not { } head)
                 {
                     return;
                 }
@@ -77,7 +77,7 @@ internal sealed class AuditorListing(SimulatedCluster cluster, AuditorParty audi
         if (_endsAt is null)
         {
             _endsAt = auditor.SteadyMs + TimeoutMs;
-            _calls.AddRange(auditor.Known.Members.Select(member => cluster.Network.Open(auditor, member.Value, ChannelKind.Listing, new ListingParts(query))));
+            _calls.AddRange(auditor.Known!.Members.Select(member => cluster.Network.Open(auditor, member.Value, ChannelKind.Listing, new ListingParts(query))));
         }
     }
 
@@ -87,6 +87,14 @@ internal sealed class AuditorListing(SimulatedCluster cluster, AuditorParty audi
         _answers.Clear();
         Heads.Clear();
         _endsAt = null;
+    }
+
+    public void Close()
+    {
+        foreach (Connection call in _calls)
+        {
+            cluster.Network.Close(call);
+        }
     }
 
     public void Complete()
@@ -99,7 +107,7 @@ internal sealed class AuditorListing(SimulatedCluster cluster, AuditorParty audi
 
         if (!cluster.Plan.HasProofs)
         {
-            auditor.Checker.OnAnswers(query, _answers);
+            ((AuditorParty)auditor).Checker.OnAnswers(query, _answers);
         }
 
         Result.SetResult(new Listings(Size, [.. _answers.Select(one => one.Answer)]));

@@ -209,20 +209,9 @@ internal sealed class AuditorParty(SimulatedCluster cluster, int id, string name
 }
 
 /// <summary>The calls of one listing or one subscription of the auditor.</summary>
-internal interface IAuditorCalls
+internal interface IAuditorCalls : IClientCalls
 {
     bool IsOver { get; }
-
-    /// <summary>Returns false if the call is no longer wanted.</summary>
-    bool OnOpened(Connection connection);
-
-    void OnClosed(Connection connection);
-
-    void OnMessage(Connection connection, byte[] bytes);
-
-    void OnTick();
-
-    void MoveTo(Committee newest);
 
     /// <summary>Completes the task that the audit waits for.</summary>
     void Complete();

@@ -37,7 +37,9 @@ internal sealed class WitnessListings(SimulatedCluster cluster, WitnessParty wit
     {
         _driver = driver;
         Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Clock, FirstEntity + witness.Id);
-        if (lot.Below(2) == 0)
+
+        // H2, H3: the times of a verdict are checked, and they rest on correct clocks.
+        if (lot.Below(2) == 0 && !cluster.Plan.IsCombined)
         {
             (_bootedAt, _clockErrorMs) = (witness.SteadyMs, lot.Of([-3 * DayMs, 3 * DayMs, 3 * DayMs]));
             _correctedAt = witness.SteadyMs + lot.Between(0, 20_000);
@@ -99,7 +101,9 @@ internal sealed class WitnessListings(SimulatedCluster cluster, WitnessParty wit
     /// <summary>What the witness's feed sends to a reader passes here.</summary>
     public void Serve(Connection call, IFrame frame)
     {
-        if (call.Client is not AuditorParty auditor || Liar?.TryLie(call, auditor.Checker.Topic, frame) != true)
+        // A false list costs a reader seconds, and the readers of a combined run subscribe often.
+        bool isSpared = cluster.Plan.IsCombined && (call.Client is not Exporter || cluster.Plan.ChaosMilliseconds % 16 != 2);
+        if (isSpared || SubscriptionCalls.TopicOf(call) is not { } topic || Liar?.TryLie(call, topic, frame) != true)
         {
             send(call, frame);
         }

@@ -1,8 +1,16 @@
+using Bft.Client;
+
 namespace Bft.Sim;
 
 /// <summary>The points that some runs must reach, or the simulator does not test what it claims to.</summary>
 internal static class ProbeNames
 {
+    public const string RestoreConfirmed = "directory confirmed after a restore (B8)";
+    public const string OrderersReplaced = "orderers replaced (O9)";
+    public const string JunkOrdered = "junk in an append-only order (A4)";
+    public const string WholeInOrder = "ordered export is whole (O10)";
+    public const string HiddenCertificate = "certificate completed in private (H2)";
+
     /// <summary>The limits that floods must reach.</summary>
     public static IReadOnlyList<string> OfShares { get; } =
     [
@@ -36,6 +44,16 @@ internal static class ProbeNames
         "purge published after a promise (A2)",
     ];
 
+    public static IReadOnlyList<string> OfCombined { get; } =
+    [
+        RestoreConfirmed,
+        OrderersReplaced,
+        JunkOrdered,
+        WholeInOrder,
+        HiddenCertificate,
+        .. Enum.GetValues<VerdictKind>().Select(ForgedFileIs),
+    ];
+
     public static IReadOnlyList<string> All { get; } =
     [
         "certified under partition",
@@ -63,6 +81,7 @@ internal static class ProbeNames
         .. OfShares,
         .. OfDirectory,
         .. OfProofs,
+        .. OfCombined,
         UntilDone.Deleted,
         Restores.Merged,
         Restores.ReaderAhead,
@@ -78,4 +97,6 @@ internal static class ProbeNames
         "selection delivered (R8)",
         "end reported as unconfirmed (R9)",
     ];
+
+    public static string ForgedFileIs(VerdictKind kind) => $"relay's file is {kind.ToString().ToLowerInvariant()} (H4)";
 }

@@ -12,7 +12,8 @@ public static class Run
         Simulation simulation = new(new Choices(request.Seed, request.Removed), withTrace ? new Trace() : null);
         SimulatedCluster cluster = new(simulation, request.Plan);
         cluster.Checks.AddRange(Checkers.All());
-        cluster.Checks.RemoveAll(check => request.Plan.HasRestores && !Checkers.SurvivesRestores(check));
+        cluster.Checks.RemoveAll(check => !Checkers.Applies(check, request.Plan));
+        cluster.Combined?.Verdicts.Proofs = cluster.Checks.OfType<Proofs>().Single();
         if (request.Scenario is { } name)
         {
             Scenario scenario = Scenarios.Find(name) ?? throw new ArgumentException($"There is no scenario '{name}'.", nameof(request));

@@ -284,6 +284,18 @@ public sealed record RunPlan
     /// <summary>One organisation fills every share that it can reach, and the shares are tiny (D7, D8).</summary>
     public bool HasHostileOrganisation { get; init; }
 
+    /// <summary>An honest and a hostile organisation own a topic each, and a relay forges exports and receipts of both (H4).</summary>
+    public bool IsCombined { get; init; }
+
+    /// <summary>The first orderers of the honest organisation's topic. With 0 it has no order.</summary>
+    public int Orderers { get; init; }
+
+    /// <summary>The orderers that replace them. The first ones then help the relay.</summary>
+    public int NextOrderers { get; init; }
+
+    /// <summary>The last of the first orderers fills the owner's share with junk (A4).</summary>
+    public bool HasJunkOrderer { get; init; }
+
     /// <summary>A publisher's certificate waits for its next batch, and travels in that batch's frame (P5).</summary>
     public bool CarriesCertificates { get; init; }
 

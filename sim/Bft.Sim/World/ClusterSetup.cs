@@ -32,7 +32,7 @@ internal static class ClusterSetup
                 common.Genesis, common.Nonce, common.Witnesses, common.Clients, [.. PoliciesOf(witness).Select(Retained)]))];
 
         // D2: the publishers go on when the admin is removed that has made their topic append-only.
-        IEnumerable<TopicPolicy> PoliciesOf(int witness) => plan.HasProofs
+        IEnumerable<TopicPolicy> PoliciesOf(int witness) => plan is { HasProofs: true, IsCombined: false }
             ? access.PoliciesOf(witness, clients).Append(common.Topics[0] with { Pattern = "topic-*" })
             : access.PoliciesOf(witness, clients);
 

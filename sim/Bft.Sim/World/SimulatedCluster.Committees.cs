@@ -19,6 +19,10 @@ internal sealed partial class SimulatedCluster
 
     public override bool AreChangesDone => Operators.IsDone;
 
+    public override int Era => Operators.Newest.Restores.Count;
+
+    public override int EraOf(uint epoch) => Schedule.Restores.Count(restore => restore <= epoch);
+
     public override Membership? MembersOf(uint epoch) => epoch < Schedule.Committees.Count ? Schedule.Committees[(int)epoch] : null;
 
     public override PublicKey KeyOf(int witness, uint epoch) => Schedule.SignerOf(witness, epoch).PublicKey;

@@ -10,9 +10,12 @@ internal sealed partial class SimulatedCluster
     /// <summary>It is null in a run without organisations.</summary>
     public DirectoryWorld? Directory { get; }
 
+    /// <summary>It is null except in a run that combines all features.</summary>
+    public CombinedWorld? Combined { get; }
+
     public override IReadOnlyList<Organisation> Organisations => Directory?.Organisations ?? [];
 
-    public override bool AreCommandsDone => _parties.OfType<AdminParty>().All(admin => admin.IsDone);
+    public override bool AreCommandsDone => _parties.OfType<CommandingAdmin>().All(admin => admin.IsDone);
 
     public override PublicKey KeyOfClient(int party) => _parties[party].Key;
 

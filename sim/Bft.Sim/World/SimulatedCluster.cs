@@ -42,7 +42,7 @@ internal sealed partial class SimulatedCluster : RunFacts
         int conspirator = plan.AllWitnesses + plan.Publishers + plan.Receivers;
         int usual = conspirator + plan.ByzantinePublishers + plan.ByzantineReceivers;
         int extras = (plan.TrespassPpm > 0 ? 3 : 0) + (plan.FloodPpm > 0 ? 2 : 0) + (plan.ForgeryPpm > 0 ? 1 : 0)
-            + (plan.AuditEveryMilliseconds > 0 ? 1 : 0);
+            + (plan.IsCombined ? CombinedWorld.ClientsOf(plan) : plan.AuditEveryMilliseconds > 0 ? 1 : 0);
         int[] ofDirectory = [.. Enumerable.Range(usual + extras, DirectoryWorld.PartiesOf(plan))];
         for (int i = 0; i < usual + extras + ofDirectory.Length + Math.Min(1, plan.Replicas); i++)
         {
@@ -94,7 +94,12 @@ internal sealed partial class SimulatedCluster : RunFacts
             Checks.Add(new InventoryRuns());
         }
 
-        if (Directory is not null)
+        if (plan.IsCombined)
+        {
+            Combined = new CombinedWorld(this);
+            Checks.AddRange(Combined.Checks);
+        }
+        else if (Directory is not null)
         {
             Checks.Add(new Commands());
             Checks.Add(new ExportTrials(this));
@@ -553,7 +558,14 @@ internal sealed partial class SimulatedCluster : RunFacts
             Add(new ForgingClient(this, _parties.Count, "Z0"), isByzantine: true);
         }
 
-        if (Plan.AuditEveryMilliseconds > 0)
+        if (Combined is not null)
+        {
+            foreach (Party client in Combined.NewClients(_parties.Count))
+            {
+                Add(client, client.IsByzantine);
+            }
+        }
+        else if (Plan.AuditEveryMilliseconds > 0)
         {
             Add(new AuditorParty(this, _parties.Count, "A0"), isByzantine: false);
         }

@@ -15,11 +15,15 @@ internal sealed record SeenRecord(Slot Slot, PublicKey Signer, string Organisati
     public const int Closing = 6;
     public const int Promise = 7;
     public const int Consumers = 8;
+    public const int Order = 9;
     public const int Confirmation = 11;
     public const int Removed = 0x80;
     public const int ClosedRemoval = 226;
 
     public PublicKey Key { get; init; }
+
+    /// <summary>The id of an order.</summary>
+    public Digest OrderId { get; init; }
 
     /// <summary>The age of a promise, or 0 if it holds for ever.</summary>
     public ulong Seconds { get; init; }
@@ -118,6 +122,11 @@ internal sealed class ChangeLedger(RunFacts facts)
             else if (record.Kind == SeenRecord.Promise)
             {
                 record = record with { Seconds = reader.U64() };
+                reader.Take(record.Name.StartsWith(OwnRules.OrderPrefix, StringComparison.Ordinal) ? 32 : 0);
+            }
+            else if (record.Kind == SeenRecord.Order)
+            {
+                record = record with { OrderId = ReadOrder(ref reader, message) };
             }
 
             reader.Take(record.Kind is SeenRecord.Client or SeenRecord.Topic ? 3 * 8 : 0);
@@ -129,6 +138,22 @@ internal sealed class ChangeLedger(RunFacts facts)
     }
 
     private static string ReadName(ref ByteReader reader) => Encoding.UTF8.GetString(reader.Take(reader.U16()));
+
+    /// <summary>Reads a genesis, the wanted charter and the former orderers, and returns the order's id.</summary>
+    private static Digest ReadOrder(ref ByteReader reader, byte[] message)
+    {
+        int before = reader.Left;
+        reader.Take(48);
+        ReadName(ref reader);
+        reader.U64();
+        reader.Take(32 * (reader.U8() + 1));
+        Digest id = Sha256.Hash(message.AsSpan(^before..^reader.Left));
+        reader.Signature();
+        reader.U64();
+        reader.Take(32 * reader.U8());
+        reader.Take(32 * reader.U16());
+        return id;
+    }
 
     private static string[] ReadNames(ref ByteReader reader)
     {

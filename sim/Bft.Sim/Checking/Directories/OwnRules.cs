@@ -21,6 +21,8 @@ internal sealed record AppliedRules(
 /// <summary>D1 to D4 and B8 in the checkers' own words.</summary>
 internal sealed class OwnRules
 {
+    public const string OrderPrefix = "$bft/order/";
+
     private readonly List<SeenRecord> _entries = [];
     private readonly List<Organisation> _waiting = [];
     private readonly List<SeenRecord> _closings;
@@ -76,7 +78,7 @@ internal sealed class OwnRules
         && (record.Kind == SeenRecord.Confirmation ? record.Name == one.Name
             : record.Kind % SeenRecord.Removed is SeenRecord.Client or SeenRecord.Retired || record.Name.Contains('@', StringComparison.Ordinal)
             ? record.Name.EndsWith("@" + one.Name, StringComparison.Ordinal)
-            : one.Topics.Any(owned => Matches(owned, record.Name)));
+            : one.Topics.Any(owned => Matches(owned, record.Name) || Matches(OrderPrefix + owned, record.Name)));
 
     public static bool Covers(IEnumerable<Slot> tips, Slot slot) => tips.Any(tip => tip.Stream == slot.Stream && tip.Sequence >= slot.Sequence);
 

@@ -24,6 +24,9 @@ internal sealed class StaysPurged : Checker
 
     private PurgeLedger Purges => Facts.Purges;
 
+    /// <summary>B8: a restore may lose a purge, and nobody repeats it.</summary>
+    private IEnumerable<(Topic Topic, ulong Counter, uint Epoch)> Complete => _complete.Where(purge => Facts.EraOf(purge.Epoch) == Facts.Era);
+
     /// <summary>X1: whatever the liars propose, a purge covers the streams that all correct members store.</summary>
     public override void OnPurgeBegun(int admin, Topic topic) => _due[(admin, topic.Name)] = (
         Facts.EpochOf(admin),
@@ -77,7 +80,7 @@ internal sealed class StaysPurged : Checker
             Fail($"{NameOf(witness)} {verb} {again} in a stream that it has purged (X2).", witness);
         }
 
-        if (record is TakenOverRecord { Epoch.Value: var epoch } && Facts.IsCorrect(witness) && _complete.Exists(
+        if (record is TakenOverRecord { Epoch.Value: var epoch } && Facts.IsCorrect(witness) && Complete.Any(
             purge => purge.Epoch < epoch && Purges.InForce.GetValueOrDefault((witness, purge.Topic)) < purge.Counter))
         {
             Fail($"{NameOf(witness)} finishes its take-over without a purge that is complete (E13).", witness);
@@ -119,6 +122,11 @@ internal sealed class StaysPurged : Checker
         foreach ((_, Topic topic) in Purges.InForce.Keys.Where(key => key.Party == witness).ToArray())
         {
             ulong restored = Facts.ContentsOf(witness)?.Role.Purged.CounterOf(topic) ?? 0;
+            if (isDiskLost && Facts.Era > 0)
+            {
+                _durable[(witness, topic)] = restored;
+            }
+
             if (Facts.IsCorrect(witness) && restored < _durable.GetValueOrDefault((witness, topic)))
             {
                 Fail($"{NameOf(witness)} came back without its purge of '{topic}' (X2).", witness);
@@ -193,11 +201,17 @@ internal sealed class StaysPurged : Checker
 
     /// <summary>X3: what one member of the core has purged must reach the others, even if the command never returned.</summary>
     private IEnumerable<(Topic Topic, ulong Counter, bool IsComplete)> MadeInCore() => Purges.InForce
-        .Where(one => Facts.IsWitness(one.Key.Party) && Facts.IsInCore(one.Key.Party))
+        .Where(one => Facts.IsWitness(one.Key.Party) && Facts.IsInCore(one.Key.Party) && (Facts.Era == 0 || IsStored(one.Key.Topic, one.Value)))
         .Select(one => (one.Key.Topic, one.Value, false)).Distinct();
 
+    /// <summary>X3: a snapshot may have a purge's counter although no snapshot has its change, and one member's word is not enough.</summary>
+    private bool IsStored(Topic topic, ulong counter) => Facts.Changes.Records.Exists(record =>
+        record.Kind == SeenRecord.Purge && record.Name == topic.Name && record.Version >= counter
+        && Enumerable.Range(0, Facts.Plan.AllWitnesses).Any(
+            witness => Facts.IsInCore(witness) && Facts.StoredTip(witness, record.Slot.Stream)?.Sequence >= record.Slot.Sequence));
+
     private IEnumerable<(int Party, Topic Topic)> Laggards() =>
-        from purge in _complete.Select(one => (one.Topic, one.Counter, IsComplete: true)).Concat(MadeInCore())
+        from purge in Complete.Select(one => (one.Topic, one.Counter, IsComplete: true)).Concat(MadeInCore())
         from party in Enumerable.Range(0, Facts.Parties.Count).Where(Facts.IsInCore)
         where Facts.IsWitness(party)
             ? Purges.InForce.GetValueOrDefault((party, purge.Topic)) < purge.Counter

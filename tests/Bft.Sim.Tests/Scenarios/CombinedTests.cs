@@ -1,0 +1,19 @@
+namespace Bft.Sim.Tests.Scenarios;
+
+public sealed class CombinedTests
+{
+    [Fact]
+    [Trait("Category", "CI")]
+    public void H4_no_verdict_says_more_than_is_true_in_runs_that_combine_all_features()
+    {
+        HashSet<string> reached = [];
+        for (ulong seed = 1; seed <= TestRun.Size(30UL, 1_000UL); seed++)
+        {
+            RunResult result = Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.Combined, seed)));
+            Assert.True(result.Violation is null, $"seed {seed}: {result.Violation}");
+            reached.UnionWith(result.Probes.Keys);
+        }
+
+        Assert.All(ProbeNames.OfCombined, probe => Assert.Contains(probe, reached));
+    }
+}
