@@ -193,6 +193,12 @@ internal abstract class OwnerParty(SimulatedCluster cluster, int id, string name
         await RefreshAsync(hasPublished: false).ConfigureAwait(false);
         DirectoryEdit edit = new(Settings, Key, Cluster.Scheme);
         edit.Confirm(Combined.Directory.Earlier);
+        foreach (DirectoryTopic closed in edit.Changes.OfType<DirectoryTopic>().Where(entry => entry.Publishers is []).ToArray())
+        {
+            // The confirmation closes a topic whose purge is lost, and this owner wants its publishers to go on.
+            edit.SetTopic(closed with { Publishers = ["*"], Readers = ["*"] });
+        }
+
         await ApplyAsync(edit).ConfigureAwait(false);
         Cluster.Probe(ProbeNames.RestoreConfirmed, Id);
     }

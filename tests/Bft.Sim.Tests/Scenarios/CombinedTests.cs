@@ -16,4 +16,10 @@ public sealed class CombinedTests
 
         Assert.All(ProbeNames.OfCombined, probe => Assert.Contains(probe, reached));
     }
+
+    [Theory]
+    [InlineData(17UL)] // One snapshot has a purge's counter, and none has its change.
+    [InlineData(622741955UL)] // A restore loses a topic's entry and its purge.
+    public void Seeds_that_once_failed_pass(ulong seed) =>
+        Assert.Null(Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.Combined, seed))).Violation);
 }
