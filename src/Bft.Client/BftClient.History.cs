@@ -13,7 +13,7 @@ public sealed partial class BftClient
 
     private readonly OwnBatches _ownBatches = new(() => Environment.TickCount64);
 
-    private HistoryQueries History => new(new HistoryHost(this));
+    internal HistoryQueries History => new(new HistoryHost(this));
 
     /// <summary>Returns a page of the topics that have messages and that this key may read.</summary>
     /// <param name="prefix">Lists only names that start with this text.</param>

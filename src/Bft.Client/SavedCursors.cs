@@ -108,7 +108,10 @@ public sealed class SavedCursors
         using CursorFile cursor = await Task.Run(() => Open(topic, name, FilterOf(subjects)), cancellationToken).ConfigureAwait(false);
         CursorStore store = cursor.Store;
         List<SlotsSkipped> gaps = [];
-        foreach (StreamFigures stream in await ListStreamsAsync(topic, cancellationToken).ConfigureAwait(false))
+
+        // B4: a hole in a closed stream shows only to a question from its first slot.
+        (StreamFigures[] streams, _) = await _client.History.CountFromAsync(store.Cursor, cancellationToken).ConfigureAwait(false);
+        foreach (StreamFigures stream in streams)
         {
             Sequence first = new(Math.Max(store.Cursor.PositionOf(stream.Stream).Next.Value, store.AcceptedFloorOf(stream.Stream).Value));
             if (first < stream.Start)

@@ -186,6 +186,7 @@ public static class Planted
         new("restore-silences", "a root from before a restore counts as a sign of data loss"),
         new("restore-reads-a-quorum", "the take-over after a restore does not wait for the newest snapshot"),
         new("restore-needs-two-floors", "a deletion that only the newest snapshot knows keeps its stream from being copied"),
+        new("restore-trusts-one-floor", "after a restore, one member's floor deletes what the others store"),
         new("restore-doubts-one-snapshot", "an old certificate that only one snapshot has is not believed"),
         new("restore-links-to-lost", "a publisher links to its own last batch, which a restore has lost"),
         new("gateway-lease-never-ends", "a run holds its lease for ever after one search"),

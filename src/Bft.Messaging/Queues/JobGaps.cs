@@ -20,19 +20,7 @@ internal sealed class JobGaps(BftClient client, Topic topic, string? group)
     {
         // A copy is made before its original is deleted, so the copies are read last.
         _kept = await client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
-        if (group is not null && _kept.Any(stream => !stream.Start.IsFirst)
-            && ParkedMessages.Of(client, topic, GroupHistory.TopicOf(group).Name) is { } copies)
-        {
-            await copies.RefreshAsync(cancellationToken).ConfigureAwait(false);
-            _parked = copies.Use(index => index.Messages.ToHashSet());
-        }
-
-        TopicProgress copied = new();
-        foreach (JobId job in _parked.Order(JobId.Order))
-        {
-            copied.Finish(job.Range(endsBatch: false));
-        }
-
+        TopicProgress copied = _kept.Any(stream => !stream.Start.IsFirst) ? await FindCopiedAsync(cancellationToken).ConfigureAwait(false) : new();
         return [.. _kept.SelectMany(stream => copied.OpenIn(RangeOf(new SlotsSkipped(stream.Stream, default, stream.Start))))];
     }
 
@@ -48,9 +36,12 @@ internal sealed class JobGaps(BftClient client, Topic topic, string? group)
 
         if (LetterSources.AppliesTo(topic) || client.Cluster.Committee.Restores.Count > 0)
         {
-            foreach (SlotsSkipped gap in await client.FindGapsAsync(FirstOpen(progress), cancellationToken).ConfigureAwait(false))
+            // B4: no listing shows a hole in a closed stream either. The group may have copies of its jobs.
+            List<SlotsSkipped> gaps = await client.FindGapsAsync(FirstOpen(progress), cancellationToken).ConfigureAwait(false);
+            TopicProgress copied = gaps.Exists(IsDeleted) ? await FindCopiedAsync(cancellationToken).ConfigureAwait(false) : new();
+            foreach (SlotsSkipped gap in gaps)
             {
-                Accept(gap, gap is { IsLost: false, IsWithheld: false } ? [] : [RangeOf(gap)]);
+                Accept(gap, IsDeleted(gap) ? copied.OpenIn(RangeOf(gap)) : [RangeOf(gap)]);
             }
         }
 
@@ -79,6 +70,26 @@ internal sealed class JobGaps(BftClient client, Topic topic, string? group)
 
     private static JobRange RangeOf(SlotsSkipped gap) =>
         new(StreamKey.Of(gap.Stream), new Offset(gap.First.Value, 0), new Offset(gap.Floor.Value, 0));
+
+    private static bool IsDeleted(SlotsSkipped gap) => gap is { IsLost: false, IsWithheld: false };
+
+    /// <summary>Returns a progress in which the jobs with a copy (U4) are finished.</summary>
+    private async Task<TopicProgress> FindCopiedAsync(CancellationToken cancellationToken)
+    {
+        if (group is not null && ParkedMessages.Of(client, topic, GroupHistory.TopicOf(group).Name) is { } copies)
+        {
+            await copies.RefreshAsync(cancellationToken).ConfigureAwait(false);
+            _parked = copies.Use(index => index.Messages.ToHashSet());
+        }
+
+        TopicProgress copied = new();
+        foreach (JobId job in _parked.Order(JobId.Order))
+        {
+            copied.Finish(job.Range(endsBatch: false));
+        }
+
+        return copied;
+    }
 
     private Cursor FirstOpen(TopicProgress progress)
     {

@@ -16,7 +16,7 @@ internal static class StoredBatches
 
     private static StatementsAnswer StatementsFrom(BatchStore store, Slot first, Predicate<StreamHeader> maySee)
     {
-        if (!store.TryFind(first.Stream, out StreamLog? log) || !maySee(log.Header) || first.Sequence < log.FirstKept || first.Sequence >= log.End)
+        if (!store.TryFind(first.Stream, out StreamLog? log) || !maySee(log.Header) || !log.HasStatement(first.Sequence))
         {
             return new StatementsAnswer([]);
         }
@@ -39,7 +39,9 @@ internal static class StoredBatches
         return
         [
             .. Enumerable.Range(0, (int)count)
-                .Select(place => log.ReadStatement(new Sequence(first.Value + (ulong)place)).Bytes)
+                .Select(place => new Sequence(first.Value + (ulong)place))
+                .TakeWhile(log.HasStatement)
+                .Select(slot => log.ReadStatement(slot).Bytes)
                 .Select(bytes => BatchStatement.TryParse(log.Header.Cluster, bytes.Span, out BatchStatement? statement, out _) ? statement : null)
                 .OfType<BatchStatement>(),
         ];

@@ -24,7 +24,7 @@ internal sealed class DirectoryStream(StreamLog log, Sequence next)
     public (BatchStatement Statement, byte[] Body)? TryRead()
     {
         // Only an earlier release can have applied a retention to this topic.
-        Sequence slot = _next = log.Floor > _next ? log.Floor : _next;
+        Sequence slot = _next = log.NextBody(_next);
         try
         {
             StoredRead<(BatchStatement, byte[])?> read = HasNews ? new(log, () => Read(slot)) : default;

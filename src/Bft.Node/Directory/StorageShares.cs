@@ -104,7 +104,7 @@ internal sealed class StorageShares(BatchStore store)
     }
 
     public bool HasWaitingRetention(ClusterFile cluster, Topic topic) => cluster.WaitingOwnerOf(topic) is not null
-        && OwnPolicyOf(cluster, topic).Keeping(cluster.EnforcedPromiseOf(topic)) != RetentionPolicy.KeepAll;
+        && OwnPolicyOf(cluster, topic).Keeping(cluster.EnforcedPromiseOf(topic)).MayDelete;
 
     private RetentionPolicy OwnPolicyOf(ClusterFile cluster, Topic topic)
     {

@@ -97,7 +97,8 @@ internal sealed class DataCheck(string directory, ClusterFile cluster, string? t
             StoreWaiting.For(PrefixOwner.CheckAsync(tier));
         }
 
-        long batches = store.Streams.Sum(log => (long)(log.End.Value - log.Floor.Value));
+        long batches = store.Streams.Sum(log =>
+            (long)(log.End.Value - log.Floor.Value - (log.Bodiless.CountBelow(log.End) - log.Bodiless.CountBelow(log.Floor))));
         StoreFindings findings = StoreCheck.Run(disk, journal, store, cancellationToken);
         return new DataReport(witness, role.Committee.Epoch.Value, store.TopicNames.Count(), batches, findings);
     }

@@ -148,7 +148,7 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
         {
             StoredHistory history = new(log);
             Sequence done = query.Consumer is null ? default : log.DoneBy(query.Consumer).End;
-            Sequence start = Min(Max(starts.GetValueOrDefault(log.Header.Id, done), log.Floor), history.End);
+            Sequence start = Min(log.NextBody(starts.GetValueOrDefault(log.Header.Id, done)), history.End);
             long bytes = query.Consumer is null ? 0 : log.BodyBytesFrom(start);
             (long messages, bool isEstimate) = _counts.Count(log, start, history.End, deadline);
             yield return Aged(log, history, start) with { Messages = messages, Bytes = bytes, IsEstimate = isEstimate };

@@ -36,7 +36,7 @@ internal sealed class HeadInput(QueryFrame query, BatchStore store, Catalog cata
             head = Planted.Is("second-order-counts") ? head with { Order = cluster().OrderOf(topic) ?? SignedHead.NoOrder } : head;
 #endif
             _unsigned = (head, key);
-            _entries = [.. store.StoredIn(topic).Select(log => new HeadEntry(log.Header, log.Floor, log.End, log.Tip!.Value.Digest))];
+            _entries = [.. store.StoredIn(topic).Select(log => new HeadEntry(log.Header, log.WholeFrom, log.End, log.Tip!.Value.Digest))];
         }
 
         _copied.SetResult();

@@ -47,7 +47,8 @@ internal sealed class MessageCounts
         }
     }
 
-    private static int MessagesIn(StreamLog log, ulong slot) => MessagesIn(log, log.ReadStatement(new Sequence(slot)));
+    private static int MessagesIn(StreamLog log, ulong slot) =>
+        log.Bodiless.Pass(new Sequence(slot)).Value > slot ? 0 : MessagesIn(log, log.ReadStatement(new Sequence(slot)));
 
     private static int MessagesIn(StreamLog log, SignedStatement original) =>
         BatchStatement.TryParse(log.Header.Cluster, original.Bytes.Span, out BatchStatement? statement, out _)

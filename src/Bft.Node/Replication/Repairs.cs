@@ -96,7 +96,7 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
         {
             // What reaches above the stored tip comes again when that has risen.
             // Each right above the one before: a peer that shows single slots, in any order, would take their certificate from those between.
-            if (certificate.Batch.Sequence < log.End && statements.Count > 0 && statements[0].Sequence == _next && log.RangeFrom(_next) is not null)
+            if (statements.Count > 0 && statements[0].Sequence == _next && log.HasStatements(_next, certificate.Batch.Sequence))
             {
                 journal.AppendMended(certificate, _next);
                 Mended?.Invoke(certificate);
@@ -172,9 +172,16 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
                 continue;
             }
 
-            // Below the floor there are statements alone.
-            bool withBodies = !first.IsCertificate && first.Sequence >= log.Floor;
-            to = !withBodies && to >= log.Floor && !first.IsCertificate ? log.Floor.Preceding : to;
+            // Below the floor and in a hole there are statements alone.
+            bool withBodies = !first.IsCertificate && log.HasBody(first.Sequence);
+            for (Sequence slot = first.Sequence; !first.IsCertificate && slot < to; slot = slot.Following)
+            {
+                if (log.HasBody(slot.Following) != withBodies)
+                {
+                    to = slot;
+                }
+            }
+
             _current = first with { Sequence = to };
             Sequence from = first.IsCertificate ? log.CoveredFrom(first.Sequence) : first.Sequence;
             WitnessIndex peer = peers()[_turn % peers().Count];
@@ -192,10 +199,10 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
     }
 
     /// <summary>The stream of a part that is stored, and not cut meanwhile.</summary>
-    private StreamLog? Find(DamagedPart part) => store.TryFind(part.Stream, out StreamLog? log) && part.Sequence >= log.FirstKept && part.Sequence < log.End ? log : null;
+    private StreamLog? Find(DamagedPart part) => store.TryFind(part.Stream, out StreamLog? log) && log.HasStatement(part.Sequence) ? log : null;
 
     private StreamLog? Find(RepairOrder order) => Find(new DamagedPart(order.Stream, order.To));
 
     private bool IsWanted(RepairOrder order, StreamLog log, VerifiedStatement statement) => order.Holds(statement.Sequence)
-        && statement.Sequence >= log.FirstKept && store.Damages.Contains(new DamagedPart(order.Stream, statement.Sequence));
+        && log.HasStatement(statement.Sequence) && store.Damages.Contains(new DamagedPart(order.Stream, statement.Sequence));
 }

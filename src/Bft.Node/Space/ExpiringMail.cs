@@ -41,9 +41,9 @@ internal sealed class ExpiringMail(WitnessJournal journal)
         int first = (_rounds++ & int.MaxValue) % Math.Max(1, streams.Length);
         foreach ((StreamLog log, Sequence needed) in streams.Skip(first).Concat(streams.Take(first)))
         {
-            Sequence start = needed > log.Floor ? needed : log.Floor;
+            Sequence start = log.NextBody(needed);
             Sequence slot = start;
-            for (; slot < log.End; slot = slot.Following)
+            for (; slot < log.End; slot = log.NextBody(slot.Following))
             {
                 long dueMs = DueMsOf(log, slot, limits);
                 if (dueMs > journal.ClockMs)

@@ -78,7 +78,7 @@ internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, Public
     {
         Sequence? highest = null;
         Sequence next = fetch.From;
-        for (; next <= fetch.To && next >= LowestOf(log, fetch) && log.RangeFrom(next) is { } range; next = range.To.Following)
+        for (; next <= fetch.To && next == NextKept(log, fetch, next) && log.RangeFrom(next) is { } range; next = range.To.Following)
         {
             foreach (Served<IFetchReply> served in Served<IFetchReply>.Range(log, range, fetch.WithBodies ? fetch.To : null))
             {
@@ -88,13 +88,14 @@ internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, Public
             highest = range.To < fetch.To ? range.To : fetch.To;
         }
 
-        if (LowestOf(log, fetch) is var lowest && next < lowest)
+        // B4: the caller may not have taken all that came before a hole, and must not give that up. It asks again from there.
+        if (NextKept(log, fetch, next) is var lowest && next < lowest && (next == fetch.From || next < log.Floor))
         {
             // S2: asking below the floor is an error that names it. Without bodies it is asked for what is left below: there the floor is the first statement's.
             yield return new Served<IFetchReply>(StoredFrames.Floor(log, lowest));
 
             // S3: a peer that acked there has the bodies, and may lack nothing but the proof: without it neither the floor nor the slot would ever be its own.
-            for (; fetch.WithBodies && next <= fetch.To && next >= log.FirstKept && next < lowest && log.RangeFrom(next) is { } range; next = range.To.Following)
+            for (; fetch.WithBodies && next <= fetch.To && next < lowest && log.RangeFrom(next) is { } range; next = range.To.Following)
             {
                 foreach (Served<IFetchReply> served in Served<IFetchReply>.Range(log, range, bodiesTo: null))
                 {
@@ -110,5 +111,6 @@ internal sealed class FetchAnswers(ClusterFile cluster, BatchStore store, Public
 
     private bool MayRead(StreamLog log) => peer is not null || (Present?.Invoke() ?? cluster).MayRead(log.Header.Topic, client);
 
-    private static Sequence LowestOf(StreamLog log, FetchFrame fetch) => fetch.WithBodies ? log.Floor : log.FirstKept;
+    private static Sequence NextKept(StreamLog log, FetchFrame fetch, Sequence from) =>
+        fetch.WithBodies ? log.NextBody(from) : log.NextStatement(from);
 }

@@ -30,7 +30,7 @@ internal sealed class PurgedCopies(ClusterLimits limits)
     /// <summary>Returns 0 if the first part is gone, because nobody needs the rest of that copy.</summary>
     private ulong CounterBefore(Sequence batch, StreamLog log)
     {
-        for (long bytes = 0; batch > log.Floor && bytes <= 2L * Receipt.LengthMax;)
+        for (long bytes = 0; !batch.IsFirst && log.HasBody(batch.Preceding) && bytes <= 2L * Receipt.LengthMax;)
         {
             batch = batch.Preceding;
             if (_last.TryGetValue(log.Header.Id, out (Sequence Batch, ulong Counter) last) && last.Batch == batch)

@@ -28,7 +28,7 @@ internal readonly record struct Served<T>(T Frame, bool IsLast = true)
         }
 
         yield return new Served<T>((T)(object)certified.Result, IsLast: end <= range.From);
-        for (Sequence sequence = range.From; sequence < end && sequence >= log.Floor; sequence = sequence.Following)
+        for (Sequence sequence = range.From; sequence < end && log.HasBody(sequence); sequence = sequence.Following)
         {
             Sequence slot = sequence;
             StoredRead<BodyFrame> body = new(log, () => StoredFrames.Body(log, slot));

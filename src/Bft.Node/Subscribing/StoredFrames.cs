@@ -42,7 +42,7 @@ internal static class StoredFrames
             return log.TryRead(recorded.Body, body.Memory.Span) ? Batch(SignedStatement.From(recorded.Statement), body) : null;
         }
 
-        if (sequence < log.Floor || sequence >= log.End)
+        if (!log.HasBody(sequence))
         {
             return null;
         }
@@ -55,7 +55,7 @@ internal static class StoredFrames
     public static BatchFrame? BatchOrOriginal(StreamLog log, Sequence sequence, Digest digest)
     {
         VerifiedStatement? open = log.FindAboveTip(sequence, digest)?.Statement;
-        SignedStatement? stored = open is null && sequence >= log.FirstKept && sequence < log.End ? log.ReadStatement(sequence) : null;
+        SignedStatement? stored = open is null && log.HasStatement(sequence) ? log.ReadStatement(sequence) : null;
         SignedStatement? original = open is not null ? SignedStatement.From(open) : stored;
         if (original is null || Sha256.Hash(original.Bytes.Span) != digest)
         {
@@ -64,7 +64,7 @@ internal static class StoredFrames
 
         try
         {
-            return Batch(log, sequence, digest) ?? (sequence < log.Floor || log.FindAboveTip(sequence, digest) is not null ? Original(original) : null);
+            return Batch(log, sequence, digest) ?? (log.NextBody(sequence) > sequence || log.FindAboveTip(sequence, digest) is not null ? Original(original) : null);
         }
         catch (StoreDamageException failure) when (failure.Reading.Status == JournalReadStatus.Damaged)
         {

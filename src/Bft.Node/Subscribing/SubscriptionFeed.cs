@@ -399,7 +399,7 @@ internal sealed class SubscriptionFeed
         /// <summary>It stands among those that may have something new.</summary>
         public bool IsBehind { get; set; }
 
-        public bool HasNews => _range is not null || Next < Log.Floor || Log.RangeFrom(Next) is not null;
+        public bool HasNews => _range is not null || Next < Log.NextBody(Next) || Log.RangeFrom(Next) is not null;
 
         /// <summary>About what its next turn costs. Unit: bytes.</summary>
         public int NextBytes => FrameBytes.Overhead + (Next < Log.End ? Log.BodyLength(Next) : 0);
@@ -407,13 +407,13 @@ internal sealed class SubscriptionFeed
         /// <summary>S2: asking below the floor is an error that names it; what is kept follows. False when the next slot is kept.</summary>
         public bool TryServeFloor(out Served<ISubscribeReply> next)
         {
-            if (_range is not null || Next >= Log.Floor)
+            if (_range is not null || Next == Log.NextBody(Next))
             {
                 next = default;
                 return false;
             }
 
-            Next = Log.Floor;
+            Next = Log.NextBody(Next);
             next = new Served<ISubscribeReply>(StoredFrames.Floor(Log, Next));
             return true;
         }

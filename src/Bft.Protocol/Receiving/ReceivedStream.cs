@@ -65,6 +65,9 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
 
     public WitnessIndex? Server { get; set; }
 
+    /// <summary>The slot of the last body that the serving witness has sent in its present call, taken or not.</summary>
+    public Sequence? LastSent { get; set; }
+
     /// <summary>The highest tip proven with its certificate, for what it says about a slot that is not served yet (R4).</summary>
     public VerifiedCertificate? HighestTip { get; private set; }
 
@@ -237,6 +240,7 @@ internal sealed class ReceivedStream(StreamId id, CursorPosition start, Committe
         _isWanted = false;
         Starved = null;
         Server = null;
+        LastSent = null;
     }
 
     public bool IsHandOverDue(long now) => IsGated && _handOver.IsDue(now);

@@ -196,6 +196,7 @@ public sealed partial class ReceiverRole
     {
         ArgumentNullException.ThrowIfNull(effects);
         (StreamId stream, Sequence sequence) = slot;
+        _streams.Find(stream)?.LastSent = sequence;
         if (WhyBodyIgnored(stream, sequence, body.Length) is { } ignored)
         {
             effects.Ignored.Add(ignored);
@@ -270,6 +271,13 @@ public sealed partial class ReceiverRole
 
         OnTip(from, certificate, effects);
         ReceivedStream stream = _streams.For(floor.Stream);
+        if (stream.IsClosed && stream.LastSent >= stream.Missing)
+        {
+            // B4: the floor ends a hole further up. This witness has the slot that is missing, and is asked for it again.
+            effects.Ignored.Add(ReceiverIgnored.Gap);
+            return;
+        }
+
         if (stream.Floors is not { } floors)
         {
             floors = stream.BeginFloors(_watchedTips.IsWatched);

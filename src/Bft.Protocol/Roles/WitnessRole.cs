@@ -282,8 +282,13 @@ public sealed partial class WitnessRole
         if (_streams.Find(floor.Stream) is { Witness.IsBehind: true } stream)
         {
             _succession.TakeOver.OnFloor(peer, floor);
+            Sequence bodiesFrom = stream.Witness.BodiesFrom;
             SkippingOf(stream).TrustsOneFloor = _succession.TakeOver.Merge?.TrustsOneFloor(stream, MayDelete) == true;
             SkippingOf(stream).OnFloor(peer, floor, certificate, isOfStatements, isOfStatements && Believes(certificate, effects), _open, effects);
+            if (SkippingOf(stream).TrustsOneFloor && stream.Witness.BodiesFrom > bodiesFrom)
+            {
+                _fetches.StartOver(stream);
+            }
         }
     }
 

@@ -4,13 +4,17 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>What a witness that is behind gives up of a stream, since its peers have cut it. Rule S3.</summary>
-internal sealed class GivenUp(SlotWindow window)
+/// <remarks>B4: in a closed stream it gives up only the slots that it lacks, because the floor may be one liar's.</remarks>
+internal sealed class GivenUp(SlotWindow window, IWholeWitness witness)
 {
     private VerifiedCertificate? _jump; // until it is known whose stream it is
     private bool _isFloorRecorded;
 
     /// <summary>Bodies below it are not waited for.</summary>
     public Sequence BodiesFrom { get; private set; }
+
+    /// <summary>B4: what the stream's header must show once it is known, or else nothing is given up.</summary>
+    public Predicate<StreamHeader>? Condition { get; set; }
 
     /// <summary>One above all that a jump gives up; null when there is none to come.</summary>
     public Sequence? JumpEnd => _jump?.Batch.Sequence.Following;
@@ -41,7 +45,7 @@ internal sealed class GivenUp(SlotWindow window)
                 return;
             }
 
-            if (!_isFloorRecorded)
+            if (!_isFloorRecorded && !KeepsStored(statement.Statement.Header))
             {
                 _isFloorRecorded = true;
                 effects.Records.Add(new FloorRecord(statement.Statement.Header, BodiesFrom));
@@ -73,7 +77,13 @@ internal sealed class GivenUp(SlotWindow window)
 
         window.Certified(jump.Batch.Sequence);
         window.Recorded(jump.Batch);
-        effects.Records.Add(new JumpRecord(header, jump));
+        effects.Records.Add(new JumpRecord(header, jump) { KeepsStored = KeepsStored(header) });
         return jump;
     }
+
+    private bool KeepsStored(StreamHeader header) =>
+#if PLANTED
+        !Crypto.Planted.Is("restore-trusts-one-floor") &&
+#endif
+        witness.Committee.HasClosed(header.Incarnation);
 }

@@ -32,6 +32,10 @@ internal sealed partial class StreamWitness : IOfStream
             if (field is null && value is not null)
             {
                 _witness.OnNamed(value);
+                if (_givenUp?.Condition?.Invoke(value) == false)
+                {
+                    _givenUp = null;
+                }
             }
 
             field = value;
@@ -197,10 +201,17 @@ internal sealed partial class StreamWitness : IOfStream
         Store(group, effects);
     }
 
+    /// <inheritdoc cref="GivenUp.Condition"/>
+    public void GiveUpOnlyIf(Predicate<StreamHeader> condition)
+    {
+        _givenUp ??= new GivenUp(_window, _witness);
+        _givenUp.Condition = condition;
+    }
+
     /// <summary>S3: bodies below a floor are given up.</summary>
     public void SkipTo(Sequence floor, CommitGroup group, WitnessEffects effects)
     {
-        _givenUp ??= new GivenUp(_window);
+        _givenUp ??= new GivenUp(_window, _witness);
         if (_givenUp.TryRaiseFloor(floor))
         {
             Store(group, effects);
@@ -210,7 +221,7 @@ internal sealed partial class StreamWitness : IOfStream
     /// <summary>S3: all up to a certificate's batch is given up, as soon as a statement says whose stream it is.</summary>
     public void JumpTo(VerifiedCertificate certificate, CommitGroup group, WitnessEffects effects)
     {
-        _givenUp ??= new GivenUp(_window);
+        _givenUp ??= new GivenUp(_window, _witness);
         _givenUp.JumpTo(certificate);
         Jump(group, effects);
     }

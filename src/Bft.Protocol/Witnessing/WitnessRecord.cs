@@ -59,7 +59,11 @@ public sealed record SkippedRecord(VerifiedStatement Statement) : WitnessRecord;
 
 /// <summary>S3: nothing is kept of the stream up to this certificate's batch, which is its stored tip.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record JumpRecord(StreamHeader Header, VerifiedCertificate Certificate) : WitnessRecord;
+public sealed record JumpRecord(StreamHeader Header, VerifiedCertificate Certificate) : WitnessRecord
+{
+    /// <summary>B4: what is stored stays, and the stream has a hole above it.</summary>
+    internal bool KeepsStored { get; init; }
+}
 
 /// <summary>W11, in a checkpoint (S2): the lists of a publisher's incarnations in a topic, acked in longest ago first.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -228,16 +228,20 @@ public sealed class BatchStore(int pageRows = 512)
     /// <summary>S3: bodies below the floor are not kept.</summary>
     internal void Skip(StreamHeader header, Sequence floor) => LogOf(header).Skip(floor);
 
-    internal void OnSkipped(VerifiedStatement statement, JournalPosition at) =>
-        LogOf(statement.Statement.Header).OnBatch(statement, null, StoredSlot.At(at));
+    internal void OnSkipped(VerifiedStatement statement, JournalPosition at)
+    {
+        StreamLog log = LogOf(statement.Statement.Header);
+        log.SkipOnly(statement.Sequence);
+        log.OnBatch(statement, null, StoredSlot.At(at));
+    }
 
-    internal void OnJump(JumpRecord jump, JournalPosition position, long now) => LogOf(jump.Header).OnCertificate(jump.Certificate, position, now, isJump: true);
+    internal void OnJump(JumpRecord jump, JournalPosition position, long now) => LogOf(jump.Header).OnCertificate(jump.Certificate, position, now, jump);
 
     /// <summary>S2: a stream as a checkpoint has it.</summary>
     internal void Restore(StoredStream stream)
     {
         StreamLog log = LogOf(stream.Header);
-        log.Restore(stream.Index, stream.Floor, stream.Tip);
+        log.Restore(stream.Index, stream.Floor, stream.Tip, stream.Bodiless);
         if (stream.Tip is not null)
         {
             Show(log);

@@ -100,7 +100,7 @@ internal sealed class RecordMover(BatchStore store, Journal journal)
             candidates.Add(candidate, Moved(candidate.Slot, log));
         }
 
-        log.Move(new StreamIndex(index.First, index.Slots.With(slots), index.Certificates.With(certificates)), candidates);
+        log.Move(index.With(index.Slots.With(slots), index.Certificates.With(certificates)), candidates);
     }
 
     private StoredSlot Moved(StoredSlot slot, StreamLog log) =>

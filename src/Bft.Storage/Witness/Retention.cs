@@ -32,7 +32,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
 
     public PendingCuts Pending { get; } = new(store, policyOf);
 
-    public bool Limits(Topic topic) => policyOf(topic) != RetentionPolicy.KeepAll;
+    public bool Limits(Topic topic) => policyOf(topic)?.MayDelete != false;
 
     /// <summary>The journal is replayed: streams are put in order before anybody waits for the thread that does it.</summary>
     public void Start()

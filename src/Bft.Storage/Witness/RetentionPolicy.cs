@@ -28,6 +28,9 @@ public sealed record RetentionPolicy
     /// <summary>U3: nothing is deleted that one of these may need.</summary>
     internal IReadOnlyList<string> Consumers { get; init; } = [];
 
+    /// <summary>Whether anything is ever deleted under this policy.</summary>
+    internal bool MayDelete => IsPromised ? Age is not null : this != KeepAll;
+
     internal bool IsNeeded(StreamLog log, Sequence end) =>
 #if PLANTED
         !Planted.Is("retention-ignores-consumers") &&

@@ -2,12 +2,14 @@ using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
+using Bft.Protocol.Witnessing;
 
 namespace Bft.Storage;
 
 /// <summary>What is stored of one stream: covered, durable batches up to the stored tip, and certificates that cover them all (S1, W7).</summary>
 /// <remarks>
 /// <para>Three stretches (S2): below <see cref="FirstKept"/> nothing is left, below <see cref="Floor"/> statements and certificates, from there bodies too.</para>
+/// <para>A stream that a restore has closed may also have holes (B4), in which it lacks the bodies or the whole slots.</para>
 /// <para>Any thread reads; the thread that owns the journal writes. A reader never sees a slot before its certificate. What it reads may be moved or
 /// cut meanwhile: then it reads where it lies now, or learns that it is gone, and never gets other bytes.</para>
 /// </remarks>
@@ -17,12 +19,13 @@ public sealed class StreamLog : IOfStream
     private const int UsualCertificateBytes = 512;
 
     private volatile CandidateTable _candidates = CandidateTable.None;
-    private Queue<(VerifiedCertificate Certificate, StoredCertificate Stored, bool IsJump)>? _recorded; // bound: one group commit, or two; null when empty
+    private Queue<(VerifiedCertificate Certificate, StoredCertificate Stored, JumpRecord? Jump)>? _recorded; // bound: one group commit, or two; null when empty
     private readonly int _statementLength;
     private readonly BatchStore _store;
     private volatile StreamIndex _index = new(Sequence.Zero);
     private volatile StreamTip? _tip;
     private volatile VerifiedCertificate? _recordedTip; // null when it is the stored one
+    private volatile Holes _bodiless = Holes.None;
     private long _end;
     private long _floor;
 
@@ -84,6 +87,26 @@ public sealed class StreamLog : IOfStream
 
     internal StreamIndex Index => _index;
 
+    /// <summary>B4: the slots above the floor whose bodies were never here. They include the holes of the index.</summary>
+    internal Holes Bodiless => _bodiless;
+
+    /// <summary>H1: the lowest slot from which all bodies are kept. It is the floor, unless the stream has holes.</summary>
+    internal Sequence WholeFrom => new(Math.Max(Floor.Value, Math.Min(_bodiless.End.Value, End.Value)));
+
+    /// <summary>Returns the lowest slot from this one on whose body is kept or still to come.</summary>
+    internal Sequence NextBody(Sequence from) => NextKept(from, Floor, _bodiless);
+
+    /// <summary>Returns the lowest slot from this one on whose statement is kept or still to come.</summary>
+    internal Sequence NextStatement(Sequence from) => NextKept(from, FirstKept, _index.Holes);
+
+    internal bool HasBody(Sequence slot) => slot < End && NextBody(slot) == slot;
+
+    internal bool HasStatement(Sequence slot) => slot < End && NextStatement(slot) == slot;
+
+    /// <summary>Tells whether the statements of all slots from one up to another are kept.</summary>
+    internal bool HasStatements(Sequence from, Sequence to) =>
+        HasStatement(from) && HasStatement(to) && _index.Holes.CountBelow(from) == _index.Holes.CountBelow(to);
+
     /// <summary>Null unless the witness uses an object store.</summary>
     internal SegmentTier? Tier => _store.Journal?.Tier;
 
@@ -92,7 +115,7 @@ public sealed class StreamLog : IOfStream
     public StoredRange? RangeFrom(Sequence from) => from >= End ? null : Find<StoredRange>(from, static (index, from) =>
     {
         // The end was read before the index, which therefore has all below it.
-        if (from < index.First)
+        if (!index.Has(from))
         {
             return null;
         }
@@ -145,7 +168,7 @@ public sealed class StreamLog : IOfStream
     {
         try
         {
-            return _tip is { } tip && tip.Sequence >= FirstKept ? ReadStatement(tip.Sequence) : null;
+            return _tip is { } tip && HasStatement(tip.Sequence) ? ReadStatement(tip.Sequence) : null;
         }
         catch (StoreDamageException)
         {
@@ -201,7 +224,7 @@ public sealed class StreamLog : IOfStream
     /// <exception cref="StoreDamageException">The disk gave other bytes, or the body is cut.</exception>
     public void ReadBody(Sequence sequence, Span<byte> destination)
     {
-        JournalPosition? Place() => sequence >= Floor ? SlotAt(sequence)?.Body(_statementLength) : null;
+        JournalPosition? Place() => NextBody(sequence) == sequence ? SlotAt(sequence)?.Body(_statementLength) : null;
         _store.Read(Place(), Place, destination, new DamagedPart(Header.Id, sequence));
     }
 
@@ -251,7 +274,7 @@ public sealed class StreamLog : IOfStream
         for (Sequence sequence = from; sequence <= to; sequence = sequence.Following)
         {
             List<JournalPosition> found = [];
-            if (sequence >= Floor && SlotAt(sequence) is { } slot)
+            if (HasBody(sequence) && SlotAt(sequence) is { } slot)
             {
                 found.Add(slot.Body(_statementLength));
             }
@@ -294,10 +317,10 @@ public sealed class StreamLog : IOfStream
                     ReadCertificate(range);
                 }
             }
-            else if (part.Sequence >= FirstKept)
+            else if (NextStatement(part.Sequence) == part.Sequence)
             {
                 ReadStatement(part.Sequence);
-                if (part.Sequence >= Floor)
+                if (NextBody(part.Sequence) == part.Sequence)
                 {
                     ReadBody(part.Sequence, new byte[BodyLength(part.Sequence)]);
                 }
@@ -321,7 +344,7 @@ public sealed class StreamLog : IOfStream
 
         try
         {
-            return sequence < FirstKept || sequence >= End ? null : Sha256.Hash(ReadStatement(sequence).Bytes.Span);
+            return !HasStatement(sequence) ? null : Sha256.Hash(ReadStatement(sequence).Bytes.Span);
         }
         catch (StoreDamageException)
         {
@@ -339,10 +362,10 @@ public sealed class StreamLog : IOfStream
 
     /// <summary>E8: tells whether this very batch is stored. The batch right below the kept ones is known by its successor.</summary>
     /// <exception cref="StoreDamageException">The record cannot be read.</exception>
-    public bool Stores(BatchRef batch) => Tip == batch || (batch.Sequence < End && (batch.Sequence >= FirstKept
+    public bool Stores(BatchRef batch) => Tip == batch || (batch.Sequence < End && (HasStatement(batch.Sequence)
         ? Sha256.Hash(ReadStatement(batch.Sequence).Bytes.Span) == batch.Digest
-        : batch.Sequence.Following == FirstKept && FirstKept < End
-            && BatchStatement.TryParse(Header.Cluster, ReadStatement(FirstKept).Bytes.Span, out BatchStatement? next, out _)
+        : HasStatement(batch.Sequence.Following)
+            && BatchStatement.TryParse(Header.Cluster, ReadStatement(batch.Sequence.Following).Bytes.Span, out BatchStatement? next, out _)
             && next.Ancestor.Digest == batch.Digest));
 
     /// <summary>The first slot for which this certificate, and no lower one, is kept.</summary>
@@ -357,7 +380,7 @@ public sealed class StreamLog : IOfStream
     internal void Mend(Sequence sequence, StoredSlot slot)
     {
         StreamIndex index = _index;
-        if (sequence >= index.First && sequence < index.End)
+        if (index.Has(sequence))
         {
             _index = index.With(sequence, slot);
         }
@@ -393,26 +416,26 @@ public sealed class StreamLog : IOfStream
         Candidate WithAck(Candidate each) => ReferenceEquals(each, kept) ? each with { AckBase = ackBase } : each with { Other = WithAck(each.Other!) };
     }
 
-    internal void OnCertificate(VerifiedCertificate certificate, JournalPosition position, long now, bool isJump = false)
+    internal void OnCertificate(VerifiedCertificate certificate, JournalPosition position, long now, JumpRecord? jump = null)
     {
         _recorded ??= new();
-        _recorded.Enqueue((certificate, new StoredCertificate(certificate.Batch.Sequence.Value, now, position), isJump));
+        _recorded.Enqueue((certificate, new StoredCertificate(certificate.Batch.Sequence.Value, now, position), jump));
         _recordedTip = certificate;
     }
 
     /// <summary>The stored tip rose: of the batches recorded, those that the certificate's chain names are the covered ones.</summary>
     internal void OnStoredTip(VerifiedCertificate certificate)
     {
-        (VerifiedCertificate recorded, StoredCertificate stored, bool isJump) = _recorded!.Dequeue();
+        (VerifiedCertificate recorded, StoredCertificate stored, JumpRecord? jump) = _recorded!.Dequeue();
         _recorded = _recorded.Count == 0 ? null : _recorded;
         if (recorded.Batch != certificate.Batch)
         {
             throw new InvalidOperationException($"The tip advanced to {certificate.Batch} before the recorded {recorded.Batch}.");
         }
 
-        if (isJump)
+        if (jump is not null)
         {
-            Jump(certificate, stored);
+            Jump(jump, stored);
             return;
         }
 
@@ -455,18 +478,40 @@ public sealed class StreamLog : IOfStream
         Volatile.Write(ref _floor, (long)Planned.Floor.Value);
     }
 
-    /// <summary>S3: nothing is kept up to this certificate's batch.</summary>
-    private void Jump(VerifiedCertificate certificate, StoredCertificate stored)
+    /// <summary>B4: a slot is recorded without its body. Unless it is at or below the floor, that makes a hole.</summary>
+    internal void SkipOnly(Sequence slot)
     {
-        Sequence first = certificate.Batch.Sequence.Following;
-        Skip(first);
-        Planned = Planned with { First = first };
+        if (slot > Planned.Floor)
+        {
+            _bodiless = _bodiless.With(slot, slot.Following);
+        }
+        else if (slot == Planned.Floor)
+        {
+            Skip(slot.Following);
+        }
+    }
+
+    /// <summary>S3: nothing is kept up to the certificate's batch. B4: or only the slots that are missing are given up.</summary>
+    private void Jump(JumpRecord jump, StoredCertificate stored)
+    {
+        Sequence first = jump.Certificate.Batch.Sequence.Following;
+        if (jump.KeepsStored && Planned.Floor < _index.End)
+        {
+            _bodiless = _bodiless.With(_index.End, first);
+            _index = _index.WithHole(stored);
+        }
+        else
+        {
+            Skip(first);
+            Planned = Planned with { First = first };
+            StreamIndex index = new(first);
+            index.Certificates.Add(stored);
+            _index = index;
+        }
+
         _candidates.RemoveBelow(first);
         ForgetTableIfEmpty();
-        StreamIndex index = new(first);
-        index.Certificates.Add(stored);
-        _index = index;
-        Raise(certificate, isSigned: false);
+        Raise(jump.Certificate, isSigned: false);
         Volatile.Write(ref _end, (long)first.Value);
     }
 
@@ -477,6 +522,7 @@ public sealed class StreamLog : IOfStream
         if (first > FirstKept)
         {
             _index = _index.From(first);
+            _bodiless = _bodiless.From(first);
         }
     }
 
@@ -491,8 +537,9 @@ public sealed class StreamLog : IOfStream
     }
 
     /// <summary>S2: a stream of a checkpoint is replayed: this is where everything lies.</summary>
-    internal void Restore(StreamIndex index, Sequence floor, StreamTip? tip)
+    internal void Restore(StreamIndex index, Sequence floor, StreamTip? tip, Holes bodiless)
     {
+        _bodiless = bodiless;
         Planned = (floor, index.First);
         BodyBytes += index.BodyBytes(floor, index.End);
         Volatile.Write(ref _floor, (long)floor.Value);
@@ -526,8 +573,15 @@ public sealed class StreamLog : IOfStream
     /// <summary>S2: a checkpoint is being made.</summary>
     internal void Page(int pageRows) => _index = _index.Paged(pageRows);
 
+    private Sequence NextKept(Sequence from, Sequence lowest, Holes holes)
+    {
+        // A hole is noted with its record, and shown only as far as that is durable.
+        Sequence start = from < lowest ? lowest : from;
+        return new Sequence(Math.Max(start.Value, Math.Min(End.Value, holes.Pass(start).Value)));
+    }
+
     private StoredSlot? SlotAt(Sequence sequence) => Find<StoredSlot>(sequence, static (index, sequence) =>
-        sequence >= index.First && sequence < index.End ? index[sequence] : null);
+        index.Has(sequence) ? index[sequence] : null);
 
     /// <summary>Looks something up in the index, whose pages retention or a purge may delete meanwhile.</summary>
     private T? Find<T>(Sequence sequence, Func<StreamIndex, Sequence, T?> find)

@@ -5,7 +5,10 @@ using Bft.Protocol.Verification;
 namespace Bft.Storage;
 
 /// <summary>A stream as a checkpoint has it.</summary>
-internal sealed record StoredStream(StreamHeader Header, StreamIndex Index, Sequence Floor, StreamTip? Tip);
+internal sealed record StoredStream(StreamHeader Header, StreamIndex Index, Sequence Floor, StreamTip? Tip)
+{
+    public Holes Bodiless { get; init; } = Holes.None;
+}
 
 /// <summary>Heads of a checkpoint's streams, as bytes (S2).</summary>
 internal static class StreamRecords
@@ -21,8 +24,9 @@ internal static class StreamRecords
         StreamTip? tip = log.TipInMemory;
         byte[] slots = log.Index.Slots.Write(snapshot);
         byte[] certificates = log.Index.Certificates.Write(snapshot);
+        int holesLength = log.Bodiless.Count == 0 ? 0 : log.Bodiless.Length + log.Index.Holes.Length;
         byte[] bytes = new byte[PublicKey.Length + Incarnation.Length + 2 + log.Header.Topic.Length + 8 + 8 + 1 + (tip is null ? 0 : Digest.Length)
-            + (2 * 4) + slots.Length + certificates.Length];
+            + (2 * 4) + slots.Length + certificates.Length + holesLength];
         StatementWriter writer = new(bytes);
         writer.Bytes(WitnessRecords.Header(log.Header));
         writer.U64(log.Index.First.Value);
@@ -37,6 +41,12 @@ internal static class StreamRecords
         writer.U32((uint)certificates.Length);
         writer.Bytes(slots);
         writer.Bytes(certificates);
+        if (holesLength > 0)
+        {
+            log.Bodiless.Write(ref writer);
+            log.Index.Holes.Write(ref writer);
+        }
+
         return bytes;
     }
 
@@ -55,14 +65,17 @@ internal static class StreamRecords
         int certificatesLength = reader.Count(head.Length);
         ReadOnlySpan<byte> slotBytes = reader.Bytes(slotsLength);
         ReadOnlySpan<byte> certificateBytes = reader.Bytes(certificatesLength);
-        if (!reader.IsComplete
+        bool hasHoles = !reader.IsComplete;
+        Holes? bodiless = hasHoles ? Holes.TryRead(ref reader, head.Length) : Holes.None;
+        Holes? holes = hasHoles ? Holes.TryRead(ref reader, head.Length) : Holes.None;
+        if (!reader.IsComplete || bodiless is null || holes is null || holes.CountBelow(first) > 0
             || IndexRows<StoredSlot>.TryRead(slotBytes, pages) is not { } slots
             || IndexRows<StoredCertificate>.TryRead(certificateBytes, pages) is not { } certificates)
         {
             return null;
         }
 
-        StreamIndex index = new(first, slots, certificates);
+        StreamIndex index = new(first, slots, certificates) { Holes = holes };
         pages.Check(index, floor, StreamLog.StatementLengthIn(topic));
 
         // The tip ends the last range, whose certificate is its proof.
@@ -71,6 +84,9 @@ internal static class StreamRecords
         return isWhole
             ? new StoredStream(
                 new StreamHeader(cluster, publisher, topic, incarnation), index, floor, tipKind == NoTip ? null : new StreamTip(index.End.Preceding, tipDigest, tipKind == SignedTip, null))
+            {
+                Bodiless = bodiless,
+            }
             : null;
     }
 }

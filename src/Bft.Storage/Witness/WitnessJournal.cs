@@ -193,7 +193,8 @@ public sealed class WitnessJournal : IDisposable
             case JumpRecord jump:
                 RecordClock();
                 ReadOnlyMemory<byte> proof = jump.Certificate.Certificate.Bytes;
-                _store.OnJump(jump, Journal.Append((byte)WitnessRecordKind.Jump, WitnessRecords.Of(jump.Header, proof.Span), proof), _clockRecorded);
+                WitnessRecordKind jumpKind = jump.KeepsStored ? WitnessRecordKind.Hole : WitnessRecordKind.Jump;
+                _store.OnJump(jump, Journal.Append((byte)jumpKind, WitnessRecords.Of(jump.Header, proof.Span), proof), _clockRecorded);
                 break;
             default:
                 (WitnessRecordKind kind, byte[] of) = HeadOf(record);
@@ -213,7 +214,7 @@ public sealed class WitnessJournal : IDisposable
         ArgumentNullException.ThrowIfNull(statement);
         Slot slot = statement.Reference.Slot;
         StreamLog log = _store[slot.Stream];
-        bool hasBody = slot.Sequence >= log.Planned.Floor;
+        bool hasBody = slot.Sequence >= log.Planned.Floor && log.HasBody(slot.Sequence);
         byte[] original = WitnessRecords.BatchHead(statement, null);
         JournalPosition at = Journal.Append((byte)WitnessRecordKind.MendedSlot, WitnessRecords.MendedSlot(slot, hasBody), original.AsMemory(WitnessRecords.BatchHeadFixedLength));
         StoredSlot stored = hasBody ? StoredSlot.At(at, Journal.Append((byte)WitnessRecordKind.Body, [], body)) : StoredSlot.At(at);

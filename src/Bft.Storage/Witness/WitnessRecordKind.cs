@@ -113,6 +113,9 @@ internal enum WitnessRecordKind : byte
 
     /// <summary>Head: stream id, consumer, generation, and the first slot that the consumer may need (U2).</summary>
     Done = 66,
+
+    /// <summary>What a <see cref="Jump"/> has. The slots that are stored stay, and only the missing ones are given up (B4).</summary>
+    Hole = 67,
 }
 
 /// <summary>First byte of a batch record.</summary>

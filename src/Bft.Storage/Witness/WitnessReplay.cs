@@ -88,7 +88,8 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
             WitnessRecordKind.Incarnations => OnIncarnations(head),
             WitnessRecordKind.Skip => OnSkip(head),
             WitnessRecordKind.Skipped => OnSkipped(head, body),
-            WitnessRecordKind.Jump => OnJump(head, body),
+            WitnessRecordKind.Jump => OnJump(head, body, keepsStored: false),
+            WitnessRecordKind.Hole => OnJump(head, body, keepsStored: true),
             WitnessRecordKind.PeerRoot => OnPeerRoot(head),
             WitnessRecordKind.LostMemory => OnLostMemory(head),
             WitnessRecordKind.Ack => OnAck(head),
@@ -457,14 +458,14 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
         return null;
     }
 
-    private string? OnJump(ReadOnlySpan<byte> head, JournalPosition position)
+    private string? OnJump(ReadOnlySpan<byte> head, JournalPosition position, bool keepsStored)
     {
         if (!WitnessRecords.TryOf(committee.Cluster, head, out StreamHeader header, out ReadOnlySpan<byte> rest) || Restored.Certificate(rest) is not { } certificate)
         {
             return "the record of a jump over skipped slots is malformed.";
         }
 
-        store.OnJump(new JumpRecord(header, certificate), position, Clock);
+        store.OnJump(new JumpRecord(header, certificate) { KeepsStored = keepsStored }, position, Clock);
         role.Memory.RestoreJump(header, certificate, _effects);
         foreach (StoredTip tip in _effects.StoredTips)
         {

@@ -104,6 +104,47 @@ public sealed class RestoreTests : IDisposable
         Assert.Contains("nothing to change", (await OkAsync("directory confirm")).Output);
     }
 
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task B4_R12_what_only_the_newest_snapshot_has_deleted_stays_and_its_later_messages_follow_a_gap()
+    {
+        await _cluster.StartAsync(All);
+        await OkAsync("topic add log --publish client --read client");
+        await OkAsync("publish log old");
+        StopAndBackUp(0, 1, 2);
+        await _cluster.StartAsync(0, 1, 2);
+        await OkAsync("topic edit log --retain-bytes 1 --yes");
+        await OkAsync("publish log deleted");
+        await OkAsync("publish log newest");
+
+        // With witness 0 down, a reader skips only what witness 3 has deleted too.
+        _cluster.Stop(0);
+        while ((await OkAsync("subscribe log --until-end --raw")).Output != "newest")
+        {
+            await Task.Delay(200);
+        }
+
+        StopAndBackUp(3);
+        await _cluster.StartAsync(0, 3);
+        await RestoreAsync();
+
+        // Retention waits for the confirmation of the directory (B8), so nothing else deletes the first message.
+        Assert.Equal("oldnewest", (await OkAsync("subscribe log --until-end --raw")).Output);
+        await _cluster.RunAsync("export", "log", "--out", _cluster["log.bftx"]);
+        BftResult verified = await _cluster.RunAsync("verify", _cluster["log.bftx"], "--allow-partial");
+        Assert.True(verified.ExitCode == 0 && verified.Output.Contains("2 messages", StringComparison.Ordinal), verified.ToString());
+        foreach ((string reader, string name) in new[] { ("subscribe log --cursor ledger --until-end", "ledger"), ("consume log --group mill --count 1", "--group mill") })
+        {
+            string[] read = [.. reader.Split(' '), "--raw", "--timeout", "60"];
+            BftResult first = await _cluster.RunAsync(read);
+            Assert.True(first.Output.Trim() == "old", first.ToString());
+            BftResult stopped = await _cluster.RunAsync(read);
+            Assert.True(stopped.Output == "" && stopped.Error.Contains("accept-gaps", StringComparison.Ordinal), stopped.ToString());
+            await OkAsync($"cursors accept-gaps log {name}");
+            Assert.Equal("newest", (await _cluster.OkAsync(read)).Output.Trim());
+        }
+    }
+
     public void Dispose() => _cluster.Dispose();
 
     private Task<BftResult> OkAsync(string line) => _cluster.OkAsync(line.Split(' '));

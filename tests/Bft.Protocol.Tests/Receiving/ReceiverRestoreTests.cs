@@ -1,5 +1,4 @@
 using Bft.Protocol.Certifying;
-using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
@@ -13,12 +12,7 @@ public sealed class ReceiverRestoreTests : ReceiverFixture
     [InlineData(false)]
     public void B6_a_link_to_batches_that_three_lists_lack_is_skipped_only_after_a_restore(bool isRestored)
     {
-        Votes unsigned = new(CommitteeChange.RestoreOf(Cluster.Committee), VoteKind.Confirmation, Attempt: 1, []);
-        Votes declaration = unsigned with
-        {
-            Signatures = [.. Cluster.Quorum.Select(W).SelectMany(one => unsigned.SignedBy(one, Cluster.SignerOf(one)).Signatures)],
-        };
-        Role = new(isRestored ? Cluster.Committee.After(declaration) : Cluster.Committee, Cluster.Batches, new(new Topic("orders")), Patience);
+        Role = new(isRestored ? Cluster.Restored() : Cluster.Committee, Cluster.Batches, new(new Topic("orders")), Patience);
         TestStream lost = Cluster.Stream(incarnation: 1), kept = Cluster.Stream(incarnation: 2);
         kept.Link = Ancestor.Link(lost.Header.Incarnation, Sequence.Zero, lost.Append().Digest);
         Serve(0, kept.Append());
@@ -32,5 +26,34 @@ public sealed class ReceiverRestoreTests : ReceiverFixture
 
         Assert.Equal(isRestored ? Refs(kept[0]) : [], Delivered());
         Assert.Equal(isRestored ? [lost.Id] : [], Effects.Skipped.Where(gap => gap.IsLost).Select(gap => gap.Stream));
+    }
+
+    [Fact]
+    public void B4_the_floor_above_a_hole_does_not_count_against_a_body_that_found_no_room()
+    {
+        Role = new(Cluster.Restored(), Cluster.Batches, new(new Topic("orders")), Patience);
+        VerifiedBatch[] batches = Cluster.Stream().AppendMany(4);
+        VerifiedCertificate proof = Cluster.Certify(batches[3].Reference);
+        Slot floor = new(batches[0].Reference.Stream, new Sequence(4));
+        Serve(0, batches[0]);
+
+        // A body without its statement is dropped, as one is that finds no room.
+        foreach (int witness in Cluster.Quorum)
+        {
+            Role.OnServing();
+            Assert.False(Body(witness, batches[1]));
+            Role.OnFloor(W(witness), floor, proof, Effects);
+        }
+
+        Assert.Empty(Effects.Skipped);
+        foreach (int witness in Cluster.Quorum)
+        {
+            Role.OnServing();
+            Serve(witness, batches[1]);
+            Role.OnFloor(W(witness), floor, proof, Effects);
+        }
+
+        Assert.Equal(Refs(batches[..2]), Delivered());
+        Assert.Equal((2UL, 4UL), Effects.Skipped.Select(gap => (gap.First.Value, gap.Floor.Value)).Single());
     }
 }

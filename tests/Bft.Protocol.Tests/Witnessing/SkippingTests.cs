@@ -370,6 +370,53 @@ public sealed class SkippingTests : IDisposable
         Assert.True(NextFetch().IsWithoutBodies);
     }
 
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public void B4_one_floor_skips_only_what_a_policy_may_delete_and_deletes_nothing(bool storesFirst, bool mayDelete)
+    {
+        TestWitness witness = storesFirst ? _witness : new TestWitness(_cluster);
+        witness.Role.MayDelete = _ => mayDelete;
+        witness.Do((role, effects) => role.OnCommittee(_cluster.Restored(), effects));
+        witness.OnCertificate(_cluster.Certify(_stream[9].Reference));
+        VerifiedCertificate proof = _cluster.Certify(_stream[4].Reference, 0);
+
+        // The peer with the floor shows its statements, and so the topic, only when it is asked without bodies.
+        for (int tick = 0; tick < 300; tick++)
+        {
+            FetchOrder[] orders = [.. witness.Out.Fetches];
+            witness.Out.Fetches.Clear();
+            foreach (FetchOrder order in orders)
+            {
+                witness.Do((role, effects) =>
+                {
+                    if (order.Peer.Value != 1 || order.From.Value >= 5)
+                    {
+                        role.OnLacking(order.Peer, new Slot(_stream.Id, order.From));
+                    }
+                    else if (order.IsWithoutBodies)
+                    {
+                        role.OnCertificate(proof, [.. _stream.Batches.Take(5).Select(batch => batch.Statement)], effects);
+                    }
+                    else
+                    {
+                        role.OnFloor(order.Peer, new Slot(_stream.Id, new Sequence(5)), proof, isOfStatements: false, effects);
+                    }
+
+                    role.OnFetchEnded(order, effects);
+                });
+            }
+
+            witness.OnTicks(1);
+            witness.Flush();
+        }
+
+        Assert.Equal(!mayDelete ? 0 : storesFirst ? 4 : 5, witness.Journal.OfType<SkippedRecord>().Count());
+        Assert.Empty(witness.Journal.OfType<FloorRecord>());
+    }
+
     private void Name(int peer, int floor) => _witness.Do((role, effects) => role.OnFloor(
         new WitnessIndex(peer), new Slot(_stream.Id, new Sequence((ulong)floor)), _cluster.Certify(_stream[floor - 1].Reference), isOfStatements: false, effects));
 

@@ -149,7 +149,7 @@ internal sealed class HistoryQueries(IHistoryHost host)
         return new StreamInfo(stream.Stream, stream.Publisher, stream.Start, stream.End, messages, oldest, stream.IsEstimate);
     }
 
-    private async Task<(StreamFigures[] Streams, bool IsDisputed)> CountFromAsync(Cursor from, CancellationToken cancellationToken)
+    public async Task<(StreamFigures[] Streams, bool IsDisputed)> CountFromAsync(Cursor from, CancellationToken cancellationToken)
     {
         Slot[] slots = [.. from.Positions.Select(stream => new Slot(stream.Key, stream.Value.Next))];
         Dictionary<StreamId, StreamFigures> streams = [];

@@ -53,7 +53,8 @@ internal sealed class SnapshotMerge(Committee committee, Fetches fetches, NodeLi
         }
     }
 
-    /// <summary>A floor deletes the bodies below it, so a single one never counts for stored batches that nothing may delete.</summary>
+    /// <summary>A floor leaves a gap, at which readers stop. So a single one does not count where nothing may be deleted.</summary>
+    /// <remarks>The topic may show only in the statements above the floor. Until then the floor counts, and nothing is recorded.</remarks>
     public bool TrustsOneFloor(KnownStream stream, Predicate<Topic> mayDelete)
     {
 #if PLANTED
@@ -62,7 +63,19 @@ internal sealed class SnapshotMerge(Committee committee, Fetches fetches, NodeLi
             return false;
         }
 #endif
-        return stream.FruitlessRounds > 0
-            && (stream.Witness.Header is not { } header || (committee.HasClosed(header.Incarnation) && mayDelete(header.Topic)));
+        if (stream.FruitlessRounds == 0)
+        {
+            return false;
+        }
+
+        if (stream.Witness.Header is { } known)
+        {
+            return IsDeletable(known);
+        }
+
+        stream.Witness.GiveUpOnlyIf(IsDeletable);
+        return true;
+
+        bool IsDeletable(StreamHeader header) => committee.HasClosed(header.Incarnation) && mayDelete(header.Topic);
     }
 }

@@ -100,6 +100,13 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
         }
     }
 
+    /// <summary>B4: the witness now asks for statements alone, which no peer has been asked for yet.</summary>
+    public void StartOver(KnownStream stream)
+    {
+        stream.FruitlessRounds = 0;
+        _pursuits.GetValueOrDefault((stream.Id, Sequence.Zero, default))?.Tries = 0;
+    }
+
     /// <summary>B4: tells whether each stream that has been behind for so long was asked of all peers so often, or has no room.</summary>
     public bool HasAskedAll(int rounds, long ageTicksMin) => !_turns.Any(pursuit =>
         pursuit is { Batch: null, IsDone: false } && _tick - pursuit.BegunAt >= ageTicksMin && HasRoom(pursuit)

@@ -15,6 +15,9 @@ internal sealed class StreamIndex(Sequence first, IndexRows<StoredSlot> slots, I
 
     public Sequence First => first;
 
+    /// <summary>B4: the slots from <see cref="First"/> on that have no row. Each hole has the certificate of its last slot.</summary>
+    public Holes Holes { get; init; } = Holes.None;
+
     public IndexRows<StoredSlot> Slots => slots;
 
     public IndexRows<StoredCertificate> Certificates => certificates;
@@ -34,10 +37,12 @@ internal sealed class StreamIndex(Sequence first, IndexRows<StoredSlot> slots, I
 
     private int PageCount => slots.Pages.Count + certificates.Pages.Count;
 
-    /// <param name="sequence">From <see cref="First"/> to below <see cref="End"/>.</param>
+    /// <param name="sequence">A slot that the index <see cref="Has"/>.</param>
     public StoredSlot this[Sequence sequence] => slots[RowOf(sequence)];
 
-    public Sequence SlotOf(long row) => new(first.Value + (ulong)row);
+    public Sequence SlotOf(long row) => Holes.SlotNumbered(first.Value + (ulong)row);
+
+    public bool Has(Sequence sequence) => sequence >= first && sequence < End && Holes.Pass(sequence) == sequence;
 
     /// <summary>The lowest certificate at or above a slot, as a number: it covers all down to the one before it.</summary>
     public long CertificateFor(Sequence sequence)
@@ -51,7 +56,7 @@ internal sealed class StreamIndex(Sequence first, IndexRows<StoredSlot> slots, I
         // Each certificate covers at least one slot, so the search stays near either end and reads few pages.
         ulong top = certificates[high].Top;
         long low = high - (long)Math.Min((ulong)high, top - Math.Min(top, sequence.Value));
-        high = Math.Max(low, Math.Min(high - 1, RowOf(sequence)) + 1);
+        high = Math.Max(low, Math.Min(high - 1, RowOf(sequence) + Holes.Count) + 1);
         while (low < high)
         {
             long middle = (low + high) / 2;
@@ -95,11 +100,22 @@ internal sealed class StreamIndex(Sequence first, IndexRows<StoredSlot> slots, I
     public StreamIndex From(Sequence sequence)
     {
         long cut = CertificateFor(sequence.Preceding);
-        return new(sequence, slots.Without(RowOf(sequence)), certificates.Without(cut));
+        return new(sequence, slots.Without(RowOf(sequence)), certificates.Without(cut)) { Holes = Holes.From(sequence) };
     }
 
+    /// <summary>The same with a hole from its end up to a certificate's batch.</summary>
+    public StreamIndex WithHole(StoredCertificate certificate) =>
+        new(first, slots, certificates.Spliced(certificates.Count, 0, certificate))
+        {
+            Holes = Holes.With(End, new Sequence(certificate.Top).Following),
+        };
+
+    /// <summary>The same slots and certificates in other rows.</summary>
+    public StreamIndex With(IndexRows<StoredSlot> otherSlots, IndexRows<StoredCertificate> otherCertificates) =>
+        new(first, otherSlots, otherCertificates) { Holes = Holes };
+
     /// <summary>The same with another place for one slot.</summary>
-    public StreamIndex With(Sequence sequence, StoredSlot slot) => new(first, slots.Spliced(RowOf(sequence), 1, slot), certificates);
+    public StreamIndex With(Sequence sequence, StoredSlot slot) => With(slots.Spliced(RowOf(sequence), 1, slot), certificates);
 
     /// <summary>The same with a certificate that covers from a slot on, in place of those that end where it does or before.</summary>
     public StreamIndex Recertified(Sequence from, ulong top, JournalPosition position)
@@ -113,7 +129,7 @@ internal sealed class StreamIndex(Sequence first, IndexRows<StoredSlot> slots, I
 
         // As old as what it stands for, or the next one (S2).
         long storedAt = certificates[Math.Min(Math.Max(at, end - 1), certificates.Count - 1)].StoredAt;
-        return new(first, slots, certificates.Spliced(at, end - at, new StoredCertificate(top, storedAt, position)));
+        return With(slots, certificates.Spliced(at, end - at, new StoredCertificate(top, storedAt, position)));
     }
 
     /// <inheritdoc cref="IndexRows{T}.Paged"/>
@@ -121,7 +137,7 @@ internal sealed class StreamIndex(Sequence first, IndexRows<StoredSlot> slots, I
     {
         IndexRows<StoredSlot> pagedSlots = slots.Paged(pageRows);
         IndexRows<StoredCertificate> pagedCertificates = certificates.Paged(pageRows);
-        return pagedSlots == slots && pagedCertificates == certificates ? this : new(first, pagedSlots, pagedCertificates);
+        return pagedSlots == slots && pagedCertificates == certificates ? this : With(pagedSlots, pagedCertificates);
     }
 
     private static IEnumerable<(IndexPage Page, KeptRows Kept)> KeptPages<T>(IndexRows<T> rows, long firstWhole, int fixedBytes)
@@ -133,5 +149,5 @@ internal sealed class StreamIndex(Sequence first, IndexRows<StoredSlot> slots, I
         }
     }
 
-    private long RowOf(Sequence sequence) => (long)sequence.Value - (long)first.Value;
+    private long RowOf(Sequence sequence) => (long)(sequence.Value - Holes.CountBelow(sequence)) - (long)first.Value;
 }
