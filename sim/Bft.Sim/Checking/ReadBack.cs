@@ -24,7 +24,10 @@ internal sealed class ReadBack(RunFacts facts)
         for (Sequence above = log.End; above > log.FirstKept; above = above.Preceding)
         {
             Sequence slot = above.Preceding;
-            reads.Add(() => Batch(log, slot, chain) ?? Certificate(log, slot, chain));
+            if (log.HasStatement(slot))
+            {
+                reads.Add(() => Batch(log, slot, chain) ?? Certificate(log, slot, chain));
+            }
         }
 
         if (!log.Floor.IsFirst)
@@ -43,7 +46,7 @@ internal sealed class ReadBack(RunFacts facts)
     private string? Uncertified(StreamLog log, VerifiedStatement statement, bool mayBeDamaged)
     {
         // Below an accepted floor a statement is recorded without its body (S3).
-        if (statement.Sequence < log.Planned.Floor
+        if (statement.Sequence < log.Planned.Floor || log.Bodiless.Pass(statement.Sequence) > statement.Sequence
             || log.FindAboveTip(statement.Sequence, statement.Digest) is not { Body: var place })
         {
             return null;
@@ -105,7 +108,7 @@ internal sealed class ReadBack(RunFacts facts)
             chain[previous.Sequence] = previous;
         }
 
-        if (slot < log.Floor)
+        if (!log.HasBody(slot))
         {
             return null;
         }

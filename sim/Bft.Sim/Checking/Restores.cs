@@ -14,10 +14,12 @@ internal sealed class Restores : Checker
 {
     public const string Merged = "batch copied from a newer snapshot (B4)";
     public const string ReaderAhead = "reader ahead of a restored cluster (B6)";
+    public const string Hole = "hole in a closed stream (B4)";
 
     private const int EraBits = 44;
 
     private readonly List<(int Witness, BatchRef Tip)> _due = []; // the snapshots' tips, if the faults pause for the last restore
+    private readonly List<(int Witness, Slot Slot)> _bodies = []; // those of the last snapshots, if no correct witness deletes any
     private readonly List<BatchRef> _covered = []; // since the last restore
     private readonly SortedDictionary<(int Receiver, StreamId Stream), Sequence> _passed = [];
     private readonly SortedDictionary<(int Receiver, StreamId Stream), Sequence> _committed = [];
@@ -49,6 +51,16 @@ internal sealed class Restores : Checker
         _era++;
         _covered.Clear();
         _due.Clear();
+        _bodies.Clear();
+        foreach (int member in Facts.Plan.HasFalseFloors ? members : [])
+        {
+            foreach (StreamLog log in Facts.ContentsAfterPowerCut(member)!.Store.Streams)
+            {
+                IEnumerable<Slot> slots = Enumerable.Range(0, (int)log.End.Value).Select(slot => new Slot(log.Header.Id, new Sequence((ulong)slot)));
+                _bodies.AddRange(slots.Where(slot => log.HasBody(slot.Sequence)).Select(slot => (member, slot)));
+            }
+        }
+
         foreach (int member in isCalm ? members : [])
         {
             _due.AddRange(Facts.ContentsAfterPowerCut(member)!.Store.Streams.Select(log => log.Tip).OfType<BatchRef>().Select(tip => (member, tip)));
@@ -121,6 +133,12 @@ internal sealed class Restores : Checker
             Fail($"{NameOf(receiver)} skipped slot {skipped.First} of {skipped.Stream}, which is neither lost nor deleted (B6).", receiver);
         }
 
+        if (isCurrent && Due.Any() && _bodies.Exists(one => Facts.IsReliable(one.Witness)
+            && one.Slot.Stream == skipped.Stream && one.Slot.Sequence >= skipped.First && one.Slot.Sequence < skipped.Floor))
+        {
+            Fail($"{NameOf(receiver)} skipped slots {skipped.First} to {skipped.Floor} of {skipped.Stream}, which only a liar has deleted (B4).", receiver);
+        }
+
         Pass(receiver, skipped.Stream, skipped.Floor);
     }
 
@@ -141,6 +159,42 @@ internal sealed class Restores : Checker
         {
             Fail(problem);
         }
+
+        foreach (int witness in Facts.Plan.HasRestores ? Core.Where(Facts.IsWitness) : [])
+        {
+            CheckBodies(witness);
+            CheckHoles(witness);
+        }
+    }
+
+    /// <summary>B4: no floor deletes what a snapshot stores, whether the members reach each other or not.</summary>
+    private void CheckBodies(int witness)
+    {
+        foreach ((_, Slot slot) in _bodies.Where(one => one.Witness == witness && Facts.IsReliable(witness)))
+        {
+            if (Facts.ContentsOf(witness) is { } contents && !(contents.Store.TryFind(slot.Stream, out StreamLog? log) && log.HasBody(slot.Sequence)))
+            {
+                Fail($"{NameOf(witness)} has deleted {slot}, which its snapshot stores and its policy keeps (B4).", witness);
+            }
+        }
+    }
+
+    /// <summary>All that a stream with a hole claims to have must verify, also after a replay.</summary>
+    private void CheckHoles(int witness)
+    {
+        if (!Facts.IsReliable(witness) || Facts.ContentsOf(witness) is not { } contents || contents.Store.Streams.All(log => log.Bodiless.Count == 0))
+        {
+            return;
+        }
+
+        Facts.Probe(Hole, witness);
+        foreach (StreamLog log in contents.Store.Streams.Concat(Facts.ContentsAfterPowerCut(witness)?.Store.Streams ?? []))
+        {
+            if (new ReadBack(Facts).FindFault(log, mayBeDamaged: false) is { } fault)
+            {
+                Fail($"{NameOf(witness)} {fault}.", witness);
+            }
+        }
     }
 
     private Sequence PassedBy(int receiver, StreamId stream) => _passed.GetValueOrDefault((receiver, stream));
@@ -155,6 +209,7 @@ internal sealed class Restores : Checker
 
     private void CheckMerged(int witness)
     {
+        CheckBodies(witness);
         WitnessContents contents = Facts.ContentsOf(witness)!;
         foreach ((int source, BatchRef tip) in Due)
         {

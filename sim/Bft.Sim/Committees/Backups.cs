@@ -21,6 +21,8 @@ internal sealed class Backups(SimulatedCluster cluster)
 
     public bool IsMerging => _merging is not null;
 
+    private bool HasFalseFloors => cluster.Plan.HasFalseFloors;
+
     private Restores Checker => field ??= cluster.Checks.OfType<Restores>().Single();
 
     public void Step(ref Lot lot)
@@ -39,7 +41,8 @@ internal sealed class Backups(SimulatedCluster cluster)
         _steps++;
         foreach (WitnessParty witness in cluster.Operators.Newest.Epoch.Value < cluster.Schedule.Restores.Max() ? cluster.Witnesses : [])
         {
-            if (witness.IsUp && lot.Below(8) == 0)
+            // A false floor must pass the snapshots, so those end early.
+            if (witness.IsUp && (HasFalseFloors ? Checker.CoveredBatches <= BatchesBefore && lot.Below(2) == 0 : lot.Below(8) == 0))
             {
                 TakeSnapshot(witness, ref lot);
             }
@@ -49,7 +52,7 @@ internal sealed class Backups(SimulatedCluster cluster)
     /// <summary>Returns the committee after the restore, or null while there is too little to lose.</summary>
     public Committee? TryRestore(Committee present, ref Lot lot)
     {
-        if (Checker.CoveredBatches < BatchesBefore && _steps < StepsMax)
+        if (Checker.CoveredBatches < (HasFalseFloors ? 4 * BatchesBefore : BatchesBefore) && _steps < StepsMax)
         {
             return null;
         }
@@ -62,15 +65,15 @@ internal sealed class Backups(SimulatedCluster cluster)
 
         Committee restored = declaration.Declared!;
         cluster.Simulation.Note(TraceKind.DiskFault, -1, "all witnesses are restored");
-        WitnessParty? survivor = lot.Below(2) == 0 ? lot.Of<WitnessParty>([.. MembersOf(present)]) : null;
+        WitnessParty? survivor = !HasFalseFloors && lot.Below(2) == 0 ? lot.Of<WitnessParty>([.. MembersOf(present)]) : null;
         foreach (WitnessParty member in MembersOf(present))
         {
             member.Crash(isPowerCut: true, ref lot, "disaster");
-            if (member != survivor && (!member.IsByzantine || lot.Below(2) == 0))
+            if (member != survivor && (!member.IsByzantine || (!HasFalseFloors && lot.Below(2) == 0)))
             {
                 // If one disk survives, the others are as far behind it as they can be.
                 List<SimulatedDisk> own = _snapshots.GetValueOrDefault(member.Id) ?? [new SimulatedDisk()];
-                member.Disk = (survivor is null ? lot.Of(own) : own[0]).Clone();
+                member.Disk = (HasFalseFloors && lot.Below(4) > 0 ? own[^1] : survivor is null ? lot.Of(own) : own[0]).Clone();
                 member.IsDiskLost = true;
             }
 

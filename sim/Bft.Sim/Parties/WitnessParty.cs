@@ -104,6 +104,12 @@ internal partial class WitnessParty : Party, IWitnessOutputs
             Tier = WitnessTiering.Open(Cluster, this, disk),
         };
         RetentionPolicy retention = ClusterSetup.RetentionOf(Cluster.Plan, Index.Value);
+        if (IsByzantine && Cluster.Plan.HasFalseFloors)
+        {
+            // Half of the liars keep their statements, so that the others skip only bodies.
+            retention = new RetentionPolicy { Bytes = 0, HistoryAge = Id % 2 == 0 ? TimeSpan.FromMilliseconds(1) : null };
+        }
+
         return WitnessJournal.Open(
             disk, options, Cluster.Committee, Index, Cluster.Scheme, into.Role, into.Store,
             topic => SharedRetentionOf(topic) ?? (topic == Configuration.ClusterDirectory.Topic

@@ -98,6 +98,18 @@ internal static class Extras
         };
     }
 
+    /// <summary>B4: a liar has deleted what the correct witnesses keep, in a topic with a retention or without one.</summary>
+    public static RunPlan FalseFloors(RunPlan plan) => plan with
+    {
+        HasFalseFloors = true,
+        Broadcasts = Math.Max(plan.Broadcasts, 30),
+        BroadcastEveryMicroseconds = Math.Min(plan.BroadcastEveryMicroseconds, 200_000),
+        Byzantine = plan.Byzantine.Any(kind => kind != AdversaryKind.Silent) ? plan.Byzantine : [AdversaryKind.Mutator],
+        RetainBytes = plan.RetainBytes > 0 ? 1_000_000_000 : 0,
+        RetainMilliseconds = 0,
+        RetainHistoryMilliseconds = 0,
+    };
+
     public static RunPlan Attacks(PlanLot lot, RunPlan plan)
     {
         // Only a witness that lies can forge replies, so seeds that have one forge more often.

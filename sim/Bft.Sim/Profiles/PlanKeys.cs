@@ -125,6 +125,7 @@ internal static class PlanKeys
         new("HasPurges", 0, 1, 0, "true: the admins also purge topics"),
         new("HasProofs", 0, 1, 0, "true: the auditor makes exports with heads, and admins make topics append-only"),
         new("HasRestores", 0, 1, 0, "true: some of the changes are restores of all witnesses from snapshots"),
+        new("HasFalseFloors", 0, 1, 0, "true: Byzantine witnesses delete at once; retainBytes must be 0 or never be reached"),
         new("StopsAtGaps", 0, 1, 0, "true: receivers stop at a gap, and start again when it is accepted"),
         new("HasConsumers", 0, 1, 0, "true: topics keep messages until their consumers are done, and disks run short of room"),
         new("HasHostileOrganisation", 0, 1, 0, "true: one organisation fills its tiny shares of memory, time, streams and disk"),

@@ -110,7 +110,8 @@ internal static class Profiles
 
         if (name == Restores)
         {
-            return Extras.Restores(lot, RetentionPolicies(lot, DrawSmall(lot, seed))) with { AdminCommands = seed % 8 == 3 ? 1 : 0 };
+            RunPlan restored = Extras.Restores(lot, RetentionPolicies(lot, DrawSmall(lot, seed))) with { AdminCommands = seed % 8 == 3 ? 1 : 0 };
+            return seed % 5 == 0 ? Extras.FalseFloors(restored) : restored;
         }
 
         if (name is not (Default or Directory))

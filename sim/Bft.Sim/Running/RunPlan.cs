@@ -242,6 +242,9 @@ public sealed record RunPlan
     /// <summary>One or more of the changes are restores of all witnesses from snapshots of different times.</summary>
     public bool HasRestores { get; init; }
 
+    /// <summary>B4: Byzantine witnesses delete all that they can, and name those floors. The others' retention never applies.</summary>
+    public bool HasFalseFloors { get; init; }
+
     /// <summary>R12: receivers stop at a gap, and their operator accepts it and starts them again.</summary>
     public bool StopsAtGaps { get; init; }
 

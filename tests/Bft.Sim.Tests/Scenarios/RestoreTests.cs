@@ -22,6 +22,8 @@ public sealed class RestoreTests
     [InlineData(409UL)] // A member starts before the others.
     [InlineData(1132UL)] // Two silent members slow down each round of fetches.
     [InlineData(3306UL)] // A member is asked for a batch whose body it has just skipped.
+    [InlineData(60UL)] // Only a liar has a stream, and names a floor before its topic is known.
+    [InlineData(245UL)] // A liar is the first to be asked for statements, and names a floor above another's bodies.
     public void B4_S3_seeds_that_once_failed_pass(ulong seed)
     {
         RunResult result = Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.Restores, seed)));
