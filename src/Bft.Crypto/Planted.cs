@@ -114,6 +114,7 @@ public static class Planted
         new("receiver-trusts-old-certificates", "a receiver believes any certificate of an earlier epoch"),
         new("receiver-trusts-old-tips", "a receiver takes a tip of an earlier epoch for proof"),
         new("publisher-trusts-old-certificates", "a publisher believes any certificate of an earlier epoch"),
+        new("take-over-only-keeps-tips", "a new member answers readers while it only keeps batches that the old committee stored"),
         new("serves-before-take-over", "a member tells clients what it stores before it has taken over"),
         new("leavers-released-early", "a leaver is released before its tips are stored"),
         new("retired-key-silences", "a root under a retired key counts as a sign of data loss"),

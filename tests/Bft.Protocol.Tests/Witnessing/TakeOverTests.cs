@@ -337,6 +337,39 @@ public sealed class TakeOverTests : IDisposable
         Assert.Equal(20, Inventory().Open.Count);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void R11_a_member_that_only_keeps_a_peers_tip_acks_and_takes_over_once_it_stores_that(bool hasRoom)
+    {
+        VerifiedBatch commit = _cluster.Stream().Append();
+        _peers[2] = new Peer { Tips = [commit.Reference], Batches = [commit] };
+        _witness.Role.FetchOnlyIf(_ => hasRoom);
+        Change();
+
+        Run(20 * Second);
+        Assert.Contains(_witness.AckLeaves, leaf => leaf.Statement.Batch == commit.Reference);
+        Assert.Equal(!hasRoom, _witness.Role.HasTakenOver);
+
+        _witness.OnCertificate(_cluster.Certify(commit.Reference, null, 1, 2, 3));
+        Run(Second);
+        Assert.True(_witness.Role.HasTakenOver);
+        Assert.Equal(commit.Sequence, _witness.Tip);
+    }
+
+    [Fact]
+    public void R11_a_tip_whose_certificate_never_comes_holds_up_only_its_own_inventory()
+    {
+        VerifiedBatch uncertified = _cluster.Stream().Append();
+        _peers[2] = new Peer { Tips = [uncertified.Reference], Batches = [uncertified] };
+        _peers[3] = new Peer();
+        Change();
+
+        Run(Second);
+
+        Assert.True(_witness.Role.HasTakenOver);
+    }
+
     [Fact]
     public void E6_a_member_that_stays_behind_a_busy_stream_takes_over()
     {

@@ -45,6 +45,15 @@ internal sealed class Absorption(KnownStreams streams, InventoryReader[] readers
             || (entries.Newer is { } newer && IsAbsorbed(reader, newer, mustStore));
     }
 
+    /// <summary>R11: tells whether a tip that is absorbed is only kept, although nothing keeps this witness from storing it.</summary>
+    public bool AwaitsCertificate(InventoryEntries entries, Predicate<StreamHeader> hasRoom) =>
+#if PLANTED
+        !Crypto.Planted.Is("take-over-only-keeps-tips") &&
+#endif
+        entries is { IsDamaged: false, Tip: { } tip } && !streams.IsStored(tip)
+        && streams.Find(tip.Stream)?.Witness is { Header: { } header } stream
+        && stream.HighestNotKept(tip, isOriginalEnough: static _ => false) is null && hasRoom(header);
+
     /// <summary>Keeps the next batches that an inventory names in a stream, or asks its peer for them.</summary>
     public void Pursue(InventoryReader reader, InventoryEntries entries, long tick, CommitGroup open, WitnessEffects effects)
     {

@@ -254,7 +254,8 @@ internal sealed class TakeOver(Roster roster, KnownStreams streams, Recall recal
             _absorption.Pursue(reader, entries, _tick, open, effects);
         }
 
-        if (_absorption!.IsAbsorbed(reader, entries, mustStore: IsDone || Merge is not null))
+        if (_absorption!.IsAbsorbed(reader, entries, mustStore: IsDone || Merge is not null)
+            && !_absorption.AwaitsCertificate(entries, fetches.HasRoomFor))
         {
             pass.Remove(id);
             reader.OnProgress(_tick);
