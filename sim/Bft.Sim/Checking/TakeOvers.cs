@@ -21,6 +21,7 @@ internal sealed class TakeOvers : Checker
     private readonly Dictionary<int, uint> _takenOver = [];
     private readonly Dictionary<int, SortedDictionary<StreamId, BatchRef>> _tips = [];
     private readonly Dictionary<int, BatchRef[]> _tipsAtLeaving = [];
+    private readonly Dictionary<(uint Epoch, StreamId Stream), Dictionary<int, Sequence>> _storedIn = [];
     private readonly HashSet<BatchRef> _keptOrStored = [];
     private readonly List<(int Witness, BatchRef Batch)> _shownLate = [];
 
@@ -85,6 +86,7 @@ internal sealed class TakeOvers : Checker
             case TakenOverRecord { Epoch.Value: var epoch }:
                 _takenOver[witness] = epoch;
                 CheckKept(witness, epoch, _acked.Values.SelectMany(batches => batches), "finishes its take-over");
+                CheckStored(witness, epoch);
                 break;
             case VotesRecord { Votes: { Kind: VoteKind.Approval, Signatures.Count: 1 } vote } when _takenOver.GetValueOrDefault(witness) + 1 < vote.Change.Epoch.Value:
                 Fail($"{NameOf(witness)} approves a change before it has taken over from the last (E2).", witness);
@@ -115,6 +117,9 @@ internal sealed class TakeOvers : Checker
         {
             _tips.TryAdd(witness, []);
             _tips[witness][tip.Certificate.Batch.Stream] = tip.Certificate.Batch;
+            (uint, StreamId) stream = (Facts.EpochOf(witness), tip.Certificate.Batch.Stream);
+            _storedIn.TryAdd(stream, []);
+            _storedIn[stream][witness] = tip.Certificate.Batch.Sequence;
             BatchRef? below = tip.Certificate.Batch;
             while (below is { } batch && batch.Sequence >= tip.From)
             {
@@ -223,6 +228,31 @@ internal sealed class TakeOvers : Checker
             if (!isHere && !Facts.Purges.IsPurgedAt(witness, batch.Stream) && MayBeCertified((then, batch)))
             {
                 Fail($"{NameOf(witness)} {what} in epoch {epoch} without {batch}, which epoch {then} may have certified (E6).", witness);
+                return;
+            }
+        }
+    }
+
+    /// <summary>R11: a reader may have relied on n − f holders in an earlier epoch, so the lists of this one must show the batch.</summary>
+    private void CheckStored(int witness, uint epoch)
+    {
+        // A stream that is damaged, or that finds no room, holds up no take-over.
+        if (!Facts.IsCorrect(witness) || Facts.Plan.StoreRotPpm > 0 || Facts.Plan.HasConsumers || Facts.ContentsOf(witness) is not { Role: var role })
+        {
+            return;
+        }
+
+        foreach (((uint then, StreamId id), Dictionary<int, Sequence> tips) in _storedIn.Where(one => one.Key.Epoch < epoch))
+        {
+            Membership members = Facts.MembersOf(then)!;
+            Sequence[] held = [.. tips.Where(one => members.Contains(one.Key) && Facts.IsCorrect(one.Key)).Select(one => one.Value).OrderDescending()];
+            int needed = members.Responsive - members.FaultyMax;
+            StreamWitness? stream = role.Find(id);
+            if (held.Length >= needed && !(stream?.RecordedTip?.Sequence >= held[needed - 1]) && stream?.ReservedOriginals.Any() != true
+                && !Facts.Purges.IsPurgedAt(witness, id))
+            {
+                Fail($"{NameOf(witness)} takes over for epoch {epoch} and does not store slot {held[needed - 1]} of {id}, "
+                    + $"which a reader may have seen at n − f members of epoch {then} (R11).", witness);
                 return;
             }
         }
