@@ -31,6 +31,7 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
 
     private readonly List<HeadRound> _later = []; // bound: AttemptsMax
     private readonly Cursor _next = new(topic);
+    private readonly Dictionary<StreamId, Sequence> _starts = []; // of closed streams; bound: the first heads' streams
     private readonly ConcurrentQueue<SlotsSkipped> _gaps = new(); // bound: the topic's streams, and retention's passes
 
     /// <summary>Writes the export, and returns the verdict that a verifier will give it.</summary>
@@ -38,6 +39,11 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
     public async Task<ProofVerdict> RunAsync(SubscriptionOptions options, bool withHeads)
     {
         HeadRound? heads = withHeads ? await host.TryGetHeadsAsync().ConfigureAwait(false) : null;
+        foreach (CredibleStream stream in heads?.Streams.Where(one => heads.Committee.HasClosed(one.Header.Incarnation)) ?? [])
+        {
+            _starts[stream.Header.Id] = stream.Floor;
+        }
+
         await ReadAsync(options).ConfigureAwait(false);
         if (withHeads)
         {
@@ -145,6 +151,13 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
 
     private void Write(DeliveredBatch batch)
     {
+        // B4: a file's stream has no gap, so it begins above the last hole, which is where the heads put its floor.
+        if (batch.Sequence < _starts.GetValueOrDefault(batch.Header.Id))
+        {
+            batch.Covered.Batch.BodyOwner?.Dispose();
+            return;
+        }
+
         if (writer.RangeOf(batch.Header.Id) is { IsEmpty: false } range && batch.Sequence != range.End)
         {
             throw new ExportGapException(batch.Header.Id, range.End);

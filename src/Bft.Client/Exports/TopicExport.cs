@@ -58,8 +58,9 @@ public sealed class TopicExport(BftClient client)
         await _client.RequireReadableAsync(name, cancellationToken).ConfigureAwait(false);
         bool withHeads = IncludesHeads
             && start is { From: StartFrom.Earliest, StartAt: null, StartAtPosition: null, Tail: null, Since: null, Until: null, CursorName: null };
-        Host host = new(this, name, output, cancellationToken);
-        ExportRun run = new(host, new ExportWriter(output, _client.Cluster.Committee.Cluster, name), name);
+        ExportWriter writer = new(output, _client.Cluster.Committee.Cluster, name);
+        Host host = new(this, name, writer, output, cancellationToken);
+        ExportRun run = new(host, writer, name);
         SubscriptionOptions options = start with { UntilEnd = start.Until is null, OnSkipped = (gap => OnSkipped(name, gap)) + start.OnSkipped };
         Verdict = await run.RunAsync(options, withHeads).ConfigureAwait(false);
         if (withHeads && Verdict.Reasons.Contains(PartialReason.NoHeads))
@@ -80,7 +81,8 @@ public sealed class TopicExport(BftClient client)
         Interlocked.Add(ref _skipped, (long)(gap.Floor.Value - gap.First.Value));
     }
 
-    private sealed class Host(TopicExport export, Topic topic, Stream output, CancellationToken cancellationToken) : IExportHost
+    private sealed class Host(TopicExport export, Topic topic, ExportWriter writer, Stream output, CancellationToken cancellationToken)
+        : IExportHost
     {
         /// <summary>Each further reading or round waits this much longer, so that the witnesses can catch up with each other.</summary>
         private const int PauseMs = 250;
@@ -122,9 +124,18 @@ public sealed class TopicExport(BftClient client)
                 {
                     export._isWriting = true;
                     onBatch(batch);
-                    export.Messages += batch.Count;
-                    export.Batches++;
-                    export.Bytes += batch.BodyLength;
+                    if (writer.RangeOf(batch.Header.Id).IsEmpty)
+                    {
+                        // B4: it lies below a hole.
+                        Interlocked.Increment(ref export._skipped);
+                    }
+                    else
+                    {
+                        export.Messages += batch.Count;
+                        export.Batches++;
+                        export.Bytes += batch.BodyLength;
+                    }
+
                     if (!subscription.HasBatchWaiting)
                     {
                         // The next batch may take long, and the reader of a pipe should have this one meanwhile.

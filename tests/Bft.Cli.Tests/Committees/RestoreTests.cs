@@ -130,10 +130,11 @@ public sealed class RestoreTests : IDisposable
 
         // Retention waits for the confirmation of the directory (B8), so nothing else deletes the first message.
         Assert.Equal("oldnewest", (await OkAsync("subscribe log --until-end --raw")).Output);
-        await _cluster.RunAsync("export", "log", "--out", _cluster["log.bftx"]);
-        BftResult verified = await _cluster.RunAsync("verify", _cluster["log.bftx"], "--allow-partial");
-        Assert.True(verified.ExitCode == 0 && verified.Output.Contains("2 messages", StringComparison.Ordinal), verified.ToString());
-        foreach ((string reader, string name) in new[] { ("subscribe log --cursor ledger --until-end", "ledger"), ("consume log --group mill --count 1", "--group mill") })
+        await _cluster.OkAsync("export", "log", "--out", _cluster["log.bftx"]);
+        Assert.Contains("batches 2 to 2", (await _cluster.OkAsync("verify", _cluster["log.bftx"], "--allow-partial")).Output);
+        await OkAsync("topic edit log --retain-bytes none");
+        (string, string)[] readers = [("subscribe log --cursor ledger --until-end", "ledger"), ("consume log --group mill --count 1", "--group mill")];
+        foreach ((string reader, string name) in readers)
         {
             string[] read = [.. reader.Split(' '), "--raw", "--timeout", "60"];
             BftResult first = await _cluster.RunAsync(read);
