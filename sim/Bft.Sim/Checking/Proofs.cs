@@ -18,6 +18,7 @@ internal sealed class Proofs : Checker
 
     private readonly Dictionary<(StreamId Stream, int Witness), ulong> _endsAtBegin = [];
     private readonly Dictionary<StreamId, ulong> _floors = [];
+    private readonly Dictionary<StreamId, ulong> _holeEnds = [];
     private readonly List<Binding> _promises = [];
     private readonly HashSet<(Topic Topic, ulong Counter, int Era)> _purges = [];
     private readonly List<(int Witness, long At)> _starts = [];
@@ -158,8 +159,8 @@ internal sealed class Proofs : Checker
         }
     }
 
-    /// <summary>Returns the highest floor that a correct witness has had.</summary>
-    public ulong FloorOf(StreamId stream) => _floors.GetValueOrDefault(stream);
+    /// <summary>Returns the highest floor that a correct witness has had, or end of a hole (B4).</summary>
+    public ulong FloorOf(StreamId stream) => Math.Max(_floors.GetValueOrDefault(stream), _holeEnds.GetValueOrDefault(stream));
 
     /// <summary>A1: returns the highest age that a witness can give a slot, in nanoseconds. Each start counts as a second.</summary>
     public long AgeOf(StreamHistory stream, ulong slot)
@@ -195,12 +196,25 @@ internal sealed class Proofs : Checker
             return;
         }
 
+        foreach (StreamLog log in Facts.Era > 0 ? contents.Store.Streams.Where(log => log.WholeFrom > log.Floor) : [])
+        {
+            _holeEnds[log.Header.Id] = Math.Max(log.WholeFrom.Value, _holeEnds.GetValueOrDefault(log.Header.Id));
+        }
+
         foreach (StreamLog log in contents.Store.Streams.Where(log => log.Floor.Value > _floors.GetValueOrDefault(log.Header.Id)))
         {
             _floors[log.Header.Id] = log.Floor.Value;
             CheckPromises(witness, log.Header.Id, log.Floor.Value);
+            if (Facts.Plan.IsCombined && IsKeptWhole(log.Header.Topic))
+            {
+                Fail($"{NameOf(witness)} has deleted slot {log.Floor.Preceding} of {log.Header.Id}, although nobody has asked for that (S2, B4).", witness);
+            }
         }
     }
+
+    /// <summary>Only junk can fill a share, and the records of an order have a share and an age of their own.</summary>
+    private bool IsKeptWhole(Topic topic) => Facts.Plan.RetainBytes == 0 && !topic.Name.StartsWith(OwnRules.OrderPrefix, StringComparison.Ordinal)
+        && !Facts.Changes.Records.Exists(record => record.Name == topic.Name && (record.HasLimit || record.Kind == SeenRecord.Consumers));
 
     /// <summary>An age is measured by the witnesses' clocks, so it is checked only in runs where those are steady.</summary>
     private void CheckPromises(int party, StreamId id, ulong floor)

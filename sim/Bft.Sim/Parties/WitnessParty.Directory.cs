@@ -39,6 +39,12 @@ internal partial class WitnessParty
     /// <summary>No run is long enough for the built-in ages of mail and dead letters.</summary>
     private RetentionPolicy? SharedRetentionOf(Topic topic)
     {
+        if (IsByzantine && Cluster.Plan is { IsCombined: true, HasRestores: true } && Cluster.Plan.ChaosMilliseconds % 4 == 0 && Cluster.Topics.Contains(topic))
+        {
+            // B4: it deletes at once, so its floors lie above the others' snapshots.
+            return new RetentionPolicy { Bytes = 0 };
+        }
+
         RetentionPolicy? policy = _shares?.PolicyOf(File, topic);
         return policy is { Age: not null } && BuiltInTopics.ReaderOf(topic.Name) is not null
             ? policy with { Age = TimeSpan.FromMilliseconds(Correspondence.AgeMs) }

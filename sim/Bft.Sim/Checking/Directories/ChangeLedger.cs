@@ -22,6 +22,9 @@ internal sealed record SeenRecord(Slot Slot, PublicKey Signer, string Organisati
 
     public PublicKey Key { get; init; }
 
+    /// <summary>Whether a topic's entry has a retention.</summary>
+    public bool HasLimit { get; init; }
+
     /// <summary>The id of an order.</summary>
     public Digest OrderId { get; init; }
 
@@ -110,6 +113,7 @@ internal sealed class ChangeLedger(RunFacts facts)
             else if (record.Kind == SeenRecord.Topic)
             {
                 record = record with { Publishers = ReadNames(ref reader), Readers = ReadNames(ref reader) };
+                record = record with { HasLimit = reader.Take(3 * 8).ContainsAnyExcept((byte)0) };
             }
             else if (record.Kind == SeenRecord.ClosedRemoval)
             {
@@ -129,7 +133,7 @@ internal sealed class ChangeLedger(RunFacts facts)
                 record = record with { OrderId = ReadOrder(ref reader, message) };
             }
 
-            reader.Take(record.Kind is SeenRecord.Client or SeenRecord.Topic ? 3 * 8 : 0);
+            reader.Take(record.Kind == SeenRecord.Client ? 3 * 8 : 0);
             if (isProven)
             {
                 Records.Add(record with { Bytes = Convert.ToHexString(message.AsSpan(^before..^reader.Left)) });
