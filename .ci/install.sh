@@ -22,8 +22,6 @@ install_missing() (
 PATH=$PATH:/usr/sbin # Debian puts nats-server there.
 need strace strace
 need cc build-essential
-need node nodejs
-need npm npm
 need nats-server nats-server
 need python3 python3
 need chromium chromium
@@ -55,6 +53,7 @@ need shellcheck shellcheck
 conda=${XDG_CACHE_HOME:-$HOME/.cache}/bft/conda-forge
 PATH=$PATH:$conda/bin
 missing=()
+need node nodejs=26
 need helm kubernetes-helm
 need kube-apiserver kubernetes-server
 need kube-controller-manager kubernetes-server

@@ -3,7 +3,6 @@ import { BftError, type ErrorCode } from './errors.js';
 const encoder = new TextEncoder();
 // The default decoder replaces bad bytes and drops a byte order mark, so different bytes would give the same text.
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-const digits = encoder.encode('0123456789abcdef');
 
 export const noBytes: Uint8Array = new Uint8Array(0);
 
@@ -20,32 +19,18 @@ export function textOf(bytes: Uint8Array): string | undefined {
   }
 }
 
-export function hex(bytes: Uint8Array): string {
-  const text = new Uint8Array(2 * bytes.length);
-  for (let i = 0; i < bytes.length; i++) {
-    text[2 * i] = digits[bytes[i]! >> 4]!;
-    text[2 * i + 1] = digits[bytes[i]! & 15]!;
-  }
-  return decoder.decode(text);
-}
-
 export function fromHex(text: string): Uint8Array {
-  const bytes = new Uint8Array(text.length / 2);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = parseInt(text.slice(2 * i, 2 * i + 2), 16);
-  return bytes;
+  return Uint8Array.fromHex(text);
 }
 
 export function base64url(bytes: Uint8Array): string {
-  let text = '';
-  for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
-  return btoa(text).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+  return bytes.toBase64({ alphabet: 'base64url', omitPadding: true });
 }
 
 /** Reads both alphabets of base64. */
 export function fromBase64(text: string, code: ErrorCode, what: string): Uint8Array {
   try {
-    const binary = atob(text.replaceAll('-', '+').replaceAll('_', '/'));
-    return new Uint8Array(binary.length).map((_, i) => binary.charCodeAt(i));
+    return Uint8Array.fromBase64(text.replaceAll('-', '+').replaceAll('_', '/'));
   } catch {
     throw new BftError(code, `${what} is not valid base64.`);
   }

@@ -1,6 +1,6 @@
 // WebCrypto accepts signatures that the witnesses refuse, and all parties must judge alike. So the checks that
 // libsodium makes on the key, R and S come first.
-import { fromHex, hex } from './bytes.js';
+import { fromHex } from './bytes.js';
 import { BftError } from './errors.js';
 
 const prime = 2n ** 255n - 19n;
@@ -10,7 +10,7 @@ const ysOfSmallOrder = [0n, 1n, prime - 1n, yOfOrder8, prime - yOfOrder8];
 const rememberedMax = 1024;
 
 function littleEndian(bytes: Uint8Array): bigint {
-  return BigInt('0x' + hex(Uint8Array.from(bytes).reverse()));
+  return BigInt('0x' + bytes.toReversed().toHex());
 }
 
 /** Whether a point's encoding is canonical and its order is not small. */
@@ -42,7 +42,7 @@ const verdicts = new Map<string, Promise<boolean>>();
 
 /** Many certificates share a signed root, so verdicts are remembered by key, signature and whole statement. */
 export function isSigned(key: string, statement: Uint8Array, signature: Uint8Array): Promise<boolean> {
-  return remember(verdicts, `${key} ${hex(signature)} ${hex(statement)}`, async () => {
+  return remember(verdicts, `${key} ${signature.toHex()} ${statement.toHex()}`, async () => {
     if (signature.length !== 64 || !isStrictPoint(signature.subarray(0, 32))) return false;
     if (littleEndian(signature.subarray(32)) >= order) return false;
     const imported = await remember(keys, key, () => importKey(fromHex(key)));

@@ -35,7 +35,6 @@ export function positive(value: number | undefined, standard: number, name: stri
 /** The body of a successful answer. Redirects are refused, so that a relay cannot aim requests at other hosts. */
 export async function* request(url: string, init: RequestInit): AsyncGenerator<Uint8Array, void> {
   try {
-    // With redirect: 'error', Node 20 ignores the signal after a garbage collection.
     const response = await fetch(url, { ...init, redirect: 'manual', cache: 'no-store' });
     const pieces = piecesOf(response.body ?? new Uint8Array());
     if (!response.ok) {

@@ -1,4 +1,4 @@
-import { concat, hex } from './bytes.js';
+import { concat } from './bytes.js';
 import { check } from './errors.js';
 
 async function sha256(parts: ArrayLike<number>[]): Promise<Uint8Array> {
@@ -6,7 +6,7 @@ async function sha256(parts: ArrayLike<number>[]): Promise<Uint8Array> {
 }
 
 export async function digestOf(...parts: ArrayLike<number>[]): Promise<string> {
-  return hex(await sha256(parts));
+  return (await sha256(parts)).toHex();
 }
 
 export function leafHash(leaf: Uint8Array): Promise<Uint8Array> {
@@ -45,7 +45,7 @@ export class Tree {
       }));
     }
     this.levels = levels;
-    return hex(levels.at(-1)![0]!);
+    return levels.at(-1)![0]!.toHex();
   }
 }
 

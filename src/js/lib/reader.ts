@@ -1,4 +1,4 @@
-import { equal, hex, isTopic, noBytes, textOf } from './bytes.js';
+import { equal, isTopic, noBytes, textOf } from './bytes.js';
 import { BftError } from './errors.js';
 
 /** Reads the fields of one value. `what` names the value in errors, such as "A certificate". */
@@ -65,7 +65,7 @@ export class Reader {
 
   /** A digest or a key, in hexadecimal. */
   id(): string {
-    return hex(this.bytes(32));
+    return this.bytes(32).toHex();
   }
 
   tag(expected: Uint8Array): void {

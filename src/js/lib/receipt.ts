@@ -2,7 +2,6 @@ import {
   type Batch, checkTopic, type FileExpectations, makeBatch, publisherFilter, unexpectedPublisher,
 } from './batch.js';
 import { type Chunk, decodeChunks, readTable } from './body.js';
-import { hex } from './bytes.js';
 import { verifyRange } from './certificate.js';
 import type { Chain } from './chain.js';
 import type { Cluster, Witness } from './cluster.js';
@@ -141,7 +140,7 @@ async function readProvenChunk(reader: Reader, statement: Statement) {
   const index = reader.u32();
   const bytes = reader.bytes(reader.u32());
   const root = await rootOfPath(bytes, index, statement.chunkCount, reader.path(pathMax));
-  check(hex(root) === statement.bodyRoot, 'altered', 'The messages are not those that the witnesses certified.');
+  check(root.toHex() === statement.bodyRoot, 'altered', 'The messages are not those that the witnesses certified.');
   return { index, bytes };
 }
 
@@ -181,7 +180,7 @@ async function readTimestamp(
     const head = await readHead(cluster, chain, batch.topic, reader, heads.at(-1));
     const leaf = reader.bytes(entryBytes);
     const root = await rootOfPath(leaf, reader.u32(), head.streamCount, reader.path(pathMax));
-    check(hex(root) === head.root, 'altered', 'A timestamp has an entry that its witness did not sign.');
+    check(root.toHex() === head.root, 'altered', 'A timestamp has an entry that its witness did not sign.');
     const { stream, end, digest } = await readEntry(cluster, batch.topic, leaf);
     check(stream === batch.stream && end > batch.sequence && (end > batch.sequence + 1n || digest === batch.digest),
       'altered', 'The timestamp is not for this batch.');

@@ -1,6 +1,6 @@
 // Reads the part of cluster.yaml that a verifier needs. Other sections are skipped, so that a new setting of the
 // witnesses does not break old verifiers. `bft check` validates the whole file.
-import { FAILSAFE_SCHEMA, load, type State } from 'js-yaml';
+import { constructFromEvents, type Event, FAILSAFE_SCHEMA, parseEvents } from 'js-yaml';
 import { isTopic, utf8 } from './bytes.js';
 import { BftError, check, reasonOf } from './errors.js';
 
@@ -43,15 +43,20 @@ function expect(condition: unknown, problem: string): asserts condition {
   check(condition, 'settings', `cluster.yaml is invalid: ${problem}.`);
 }
 
+function hasAnchorOrTag(event: Event): boolean {
+  return ('anchorStart' in event && event.anchorStart >= 0) || ('tagStart' in event && event.tagStart >= 0);
+}
+
 function parseYaml(text: string): unknown {
   expect(typeof text === 'string', 'it must be passed as text');
   expect(text.length <= MiB && utf8(text).length <= MiB, 'it is larger than 1 MiB');
-  const listener = (_: string, state: State & { anchor?: string; tag?: string }) => {
-    if (state.anchor || (state.tag && state.tag !== '?')) throw new Error('anchors and tags are not allowed');
-  };
   try {
+    const events = parseEvents(text, {});
+    if (events.some(hasAnchorOrTag)) throw new Error('anchors and tags are not allowed');
     // This schema leaves all values as text. Otherwise a key of digits alone would become a number.
-    return load(text, { schema: FAILSAFE_SCHEMA, listener });
+    const documents = constructFromEvents(events, { source: text, schema: FAILSAFE_SCHEMA });
+    if (documents.length > 1) throw new Error('it must be a single document');
+    return documents[0];
   } catch (cause) {
     throw new BftError('settings', `cluster.yaml is invalid: ${reasonOf(cause).split('\n')[0]}.`, { cause });
   }
@@ -70,7 +75,7 @@ function mapping(value: unknown, what: string): Map<string, unknown> {
 }
 
 function items(value: unknown, what: string): unknown[] {
-  const list = value ?? [];
+  const list = value || []; // A key without a value has the empty text.
   expect(Array.isArray(list), `${what} must be a list`);
   return list;
 }
@@ -114,7 +119,7 @@ function size(value: unknown, what: string): number {
 }
 
 function readLimits(section: unknown): Limits {
-  const map = mapping(section ?? {}, 'limits');
+  const map = mapping(section || {}, 'limits');
   const take = (name: string, parse: typeof size, standard: number, min: number, max: number) => {
     const value = map.has(name.toLowerCase()) ? parse(map.get(name.toLowerCase()), name) : standard;
     expect(value >= min && value <= max, `${name} must be from ${min} to ${max}`);

@@ -13,13 +13,14 @@ const hash = text => `'sha256-${createHash('sha256').update(text).digest('base64
 
 async function bundle(entry, format) {
   const notice = `/* bft-verifier, Apache-2.0. It includes js-yaml:\n${read('node_modules/js-yaml/LICENSE')}*/\n`;
-  const options = { entryPoints: [entry], format, bundle: true, minify: true, target: 'es2022', write: false };
+  const options = { entryPoints: [entry], format, bundle: true, minify: true, target: 'es2025', write: false };
   const result = await build(options);
   return notice + result.outputFiles[0].text;
 }
 
 rmSync('dist', { recursive: true, force: true });
-execFileSync(process.execPath, ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json'], { stdio: 'inherit' });
+const compiler = 'node_modules/@typescript/native/bin/tsc';
+execFileSync(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { stdio: 'inherit' });
 copyFileSync('../../LICENSE', 'dist/LICENSE');
 writeFileSync('dist/bft-verifier.js', await bundle('lib/index.ts', 'esm'));
 

@@ -67,7 +67,7 @@ public sealed class RealClientTests(RunningCluster running)
         using TestGateway gateway = await new TestGateway(_cluster, "--topic", "gw-js").StartAsync();
 
         string output = await gateway.ShellAsync("""
-            mkdir js; cd js; npm install --no-audit --no-fund --ignore-scripts --prefix . mqtt@5.16.1 >&2
+            mkdir js; cd js; npm install --no-audit --no-fund --ignore-scripts --prefix . mqtt@5.18.1 >&2
             node -e '
             require("mqtt").connectAsync(`ws://127.0.0.1:${process.env.HTTP}`, { protocolVersion: 5 }).then(async client => {
               await client.publishAsync("gw-js/out", "from-js", { qos: 1 });

@@ -16,7 +16,7 @@ const PLOTS = {
 
 /**
  * @param {Sample[]} samples
- * @param {keyof PLOTS} field
+ * @param {keyof typeof PLOTS} field
  */
 export function plotOf(samples, field) {
   const { title, unit, digits } = PLOTS[field];
