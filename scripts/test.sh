@@ -105,7 +105,7 @@ run_project() { # NAME: prints the project's output in one piece when it ends.
   # Some tests send signals that nohup makes all its children ignore. env resets them from coreutils 8.31 on.
   local reset_signals=(env '--default-signal=HUP,INT,QUIT')
   "${reset_signals[@]}" true 2>/dev/null || reset_signals=(env)
-  "${reset_signals[@]}" dotnet test "tests/$1/bin/Release/net10.0/$1.dll" --nologo \
+  "${reset_signals[@]}" dotnet test "tests/$1/bin/Release/net11.0/$1.dll" --nologo \
     --logger "trx;LogFileName=$results/$1.trx" "${options[@]}" >"$results/$1.log" 2>&1 && touch "$results/$1.ok"
   grep -vE '^(Test run for|Starting test execution|A total of|Results File:|No test matches|$)' "$results/$1.log" || true
 }

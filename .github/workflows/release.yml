@@ -16,7 +16,7 @@ jobs:
     container: debian:12 # The native program needs a C library as new as the one that it is built with.
     steps:
       - name: Install what the actions and the SDK need
-        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl gcc git libc6-dev libicu72
+        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl gcc git libatomic1 libc6-dev libicu72
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
@@ -24,7 +24,10 @@ jobs:
         run: grep -F "<Version>${GITHUB_REF_NAME#v}</Version>" Directory.Build.props
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          dotnet-version: 11.0.x
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: ./bft pack
       - name: Run the demo from the archive
         run: |

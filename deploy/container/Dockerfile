@@ -1,7 +1,7 @@
 # The image of bft. docs/kubernetes.md explains it. Build it from the root of the repository:
 #   docker build -f deploy/container/Dockerfile -t bft:0.5.0 .
 
-FROM mcr.microsoft.com/dotnet/sdk:10.0 AS build
+FROM mcr.microsoft.com/dotnet/sdk:11.0 AS build
 ENV DOTNET_CLI_TELEMETRY_OPTOUT=1
 RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev
 WORKDIR /source
@@ -11,7 +11,7 @@ RUN dotnet publish src/Bft.Cli -c Release --use-current-runtime --output /opt/bf
     -p:RunAnalyzers=false -p:Packaging=true -p:PublishAot=true
 
 # The program is native, and needs only the system's libraries, such as OpenSSL.
-FROM mcr.microsoft.com/dotnet/runtime-deps:10.0
+FROM mcr.microsoft.com/dotnet/runtime-deps:11.0
 COPY --from=build /opt/bft /opt/bft
 COPY LICENSE /opt/bft/
 # A new named volume takes over the owner of this folder.

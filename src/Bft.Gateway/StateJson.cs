@@ -27,5 +27,5 @@ namespace Bft.Gateway;
 internal sealed partial class StateJson : JsonSerializerContext
 {
     /// <exception cref="NotSupportedException">The type is missing from the list.</exception>
-    public static JsonTypeInfo<T> Of<T>() => (JsonTypeInfo<T>)Default.Options.GetTypeInfo(typeof(T));
+    public static JsonTypeInfo<T> Of<T>() => Default.Options.GetTypeInfo<T>();
 }

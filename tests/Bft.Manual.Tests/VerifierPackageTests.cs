@@ -19,7 +19,7 @@ public sealed class VerifierPackageTests
             Environment =
             {
                 ["BFT"] = BftProcess.Program,
-                ["BFT_VERDICTS"] = Path.Combine(Repository.Root, "tests/Bft.Fuzz/bin/Release/net10.0/Bft.Fuzz"),
+                ["BFT_VERDICTS"] = Path.Combine(Repository.Root, "tests/Bft.Fuzz/bin/Release/net11.0/Bft.Fuzz"),
                 ["BFT_VECTORS"] = Directory.Exists(vectors) ? vectors : null,
             },
         };

@@ -2,7 +2,6 @@ using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
-using Bft.Protocol.Receiving;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;

@@ -78,7 +78,7 @@ internal sealed class SimulatedFeed(SimulatedCluster cluster, ReadingClient clie
 
     public override void Stopped(SubscriptionException reason) => _failure ??= reason;
 
-    public override void Refused(string why, bool isOutOfCalls) => _failure = new SubscriptionRefusedException(_topic, why);
+    public override void Refused(string why, bool isOutOfCalls = false) => _failure = new SubscriptionRefusedException(_topic, why);
 
     protected override void OnSkipped(SlotsSkipped gap)
     {

@@ -14,8 +14,9 @@ internal static class ProgressBar
             do
             {
                 context.Status(Markup.Escape(text()));
+                await work.WaitAsync(Pace).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
-            while (await Task.WhenAny(work, Task.Delay(Pace)) != work);
+            while (!work.IsCompleted);
         });
 
     /// <summary>A bar until the work is done.</summary>
@@ -34,7 +35,8 @@ internal static class ProgressBar
                 {
                     bar.Value = part();
                     bar.Description = Markup.Escape(text());
+                    await work.WaitAsync(Pace).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 }
-                while (await Task.WhenAny(work, Task.Delay(Pace)) != work);
+                while (!work.IsCompleted);
             });
 }

@@ -65,7 +65,7 @@ internal sealed class AuditorSubscription : SubscriptionCalls, IAuditorCalls
 
     public override void Purged(Purge purge) => _until?.OnPurged(purge);
 
-    public override void Refused(string why, bool isOutOfCalls) =>
+    public override void Refused(string why, bool isOutOfCalls = false) =>
         throw new InvalidOperationException($"The witnesses refused a reader that they know: {why}");
 
     protected override void OnListed(int witness, ISubscribeReply frame) => _auditor.Checker.OnListed(witness, frame);

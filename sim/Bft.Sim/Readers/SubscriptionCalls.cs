@@ -113,7 +113,7 @@ internal abstract class SubscriptionCalls : IClientCalls, IReceiverOutputs
 
     public abstract void Stopped(SubscriptionException reason);
 
-    public abstract void Refused(string why, bool isOutOfCalls);
+    public abstract void Refused(string why, bool isOutOfCalls = false);
 
     void IReceiverOutputs.Open(WitnessIndex witness, StartFrame start, SubscriptionChannel channel) => Open(
         channel == SubscriptionChannel.Bodies ? ChannelKind.Bodies : ChannelKind.Tips, new Call(_topic, witness, channel, [start], _reader.SteadyMs));

@@ -64,7 +64,7 @@ internal sealed class BusyLine(TimeSpan limit, Committee committee)
     {
         long begun = time.GetTimestamp();
         Restart(moved());
-        while (await Task.WhenAny(work, Task.Delay(Step, time)) != work)
+        while (!await work.EndsWithinAsync(Step, time))
         {
             TimeSpan waited = time.GetElapsedTime(begun);
             if (!IsBusy(waited, moved()) && waited > limit)

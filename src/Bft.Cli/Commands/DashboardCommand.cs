@@ -65,7 +65,7 @@ internal static class DashboardCommand
             await using DashboardServer server =
                 await DashboardServer.StartAsync(connection.Client, port, session.Get(AnyLocalUser));
             Task waiting = AnnounceAndWaitAsync(session, server);
-            while (await Task.WhenAny(waiting, Task.Delay(WatchInterval)) != waiting)
+            while (!await waiting.EndsWithinAsync(WatchInterval))
             {
                 // Both are asked each time, so that files that change together cause one reload.
                 if ((cluster.HasChanged() | connection.KeyWatch!.HasChanged()) && TryOpenAgain(session, files) is { } next)

@@ -20,7 +20,7 @@ internal static class LineCheck
         do
         {
             Task<bool> filling = lines.FillAsync(cancellationToken).AsTask();
-            if (!isNoted && HasOnlyCarriageReturns(lines.Unread) && await IsSlowAsync(filling))
+            if (!isNoted && HasOnlyCarriageReturns(lines.Unread) && !await filling.EndsWithinAsync(TimeSpan.FromSeconds(1)))
             {
                 isNoted = true;
                 note("Waiting for a line feed. If the input's lines end with a carriage return (CR) alone, pass --encoding utf-8.");
@@ -48,9 +48,6 @@ internal static class LineCheck
             "the input's lines end with a carriage return (CR) and no line feed, so they would all be one message. "
             + $"Pass --encoding utf-8, or the text's own encoding, to end each line with a line feed, {KeepBytes}");
     }
-
-    private static async Task<bool> IsSlowAsync(Task reading) =>
-        await Task.WhenAny(reading, Task.Delay(TimeSpan.FromSeconds(1))) != reading;
 
     /// <summary>A carriage return at the very end separates nothing.</summary>
     private static bool HasOnlyCarriageReturns(ReadOnlySpan<byte> text) =>

@@ -89,6 +89,6 @@ public sealed class JsonMessageSerializer(JsonSerializerOptions? options = null)
         }
 
         _options.MakeReadOnly();
-        return JsonFieldCheck.Checked((JsonTypeInfo<T>)_options.GetTypeInfo(typeof(T)));
+        return JsonFieldCheck.Checked(_options.GetTypeInfo<T>());
     }
 }

@@ -34,7 +34,7 @@ public sealed class TerminalTextTests
         {
             Assert.DoesNotContain(line, PlainText.NeedsEscape);
             Assert.Contains("é€ب", line, StringComparison.Ordinal);
-            Assert.Equal(value, JsonDocument.Parse(line).RootElement.GetProperty("text").GetString());
+            Assert.Equal(value, JsonElement.Parse(line).GetProperty("text").GetString());
         });
     }
 

@@ -11,7 +11,7 @@ public sealed record BftResult(int ExitCode, byte[] OutputBytes, string Error)
 
     /// <summary>The lines of --json output, parsed.</summary>
     public IReadOnlyList<System.Text.Json.JsonElement> Events =>
-        [.. Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => System.Text.Json.JsonDocument.Parse(line).RootElement)];
+        [.. Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => System.Text.Json.JsonElement.Parse(line))];
 
     public override string ToString() => $"exit {ExitCode}\n{Output}\n{Error}";
 }

@@ -45,11 +45,12 @@ internal sealed class ReleasedBuild(string commit)
             await ChildProcess.RunAsync("git", Repository.Root, ["archive", "--output", archive, commit], timeout.Token);
             await TarFile.ExtractToDirectoryAsync(archive, source, overwriteFiles: false, timeout.Token);
 
-            // A release cannot be corrected, so a newer analyzer or security advisory must not fail its build.
+            // A release cannot be corrected, so a newer SDK, analyzer or security advisory must not fail its build.
+            File.Delete(Path.Combine(source, "global.json"));
             string[] build =
             [
                 "build", "src/Bft.Cli", "--configuration", "Release", "--disable-build-servers", "-p:NativeCode=false",
-                "-p:RunAnalyzers=false", "-p:NuGetAudit=false", "-p:TreatWarningsAsErrors=false",
+                "-p:RunAnalyzers=false", "-p:NuGetAudit=false", "-p:TreatWarningsAsErrors=false", "-p:RollForward=Major",
             ];
             await ChildProcess.RunAsync(CSharpCompiler.Dotnet, source, build, timeout.Token);
             string output = Path.Combine(source, "src/Bft.Cli/bin/Release/net10.0");

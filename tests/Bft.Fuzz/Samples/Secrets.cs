@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
+using Hpke = Bft.Messaging.Hpke;
 
 namespace Bft.Fuzz.Samples;
 

@@ -61,7 +61,7 @@ public sealed class HostileParty
         HostileParty party = new(cluster, signer, junk, isGarbled);
         await using WebApplication app = party.Build(IPEndPoint.Parse(listen), certificate);
         await app.StartAsync(cancellationToken);
-        await log.WriteLineAsync("hostile and ready to serve");
+        await log.WriteLineAsync("hostile and ready to serve", cancellationToken);
         await Task.WhenAll(cluster.Witnesses.Where(witness => witness.Index != self).Select(witness => party.FloodAsync(witness, cancellationToken)));
         await app.StopAsync(CancellationToken.None);
     }

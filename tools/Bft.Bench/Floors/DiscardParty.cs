@@ -32,7 +32,7 @@ public static class DiscardParty
         using X509Certificate2 certificate = X509Certificate2.CreateFromPemFile(Path.Combine(directory, "tls.pem"), Path.Combine(directory, "tls.key"));
         await using WebApplication app = Build(EndPointOf(listen), certificate, new DiscardService(new BareJournal(journal, flushes)));
         await app.StartAsync(cancellationToken);
-        await log.WriteLineAsync("discards and is ready to serve");
+        await log.WriteLineAsync("discards and is ready to serve", cancellationToken);
         await Task.Delay(Timeout.Infinite, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await app.StopAsync(new CancellationToken(canceled: true));
     }
