@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Runtime.ExceptionServices;
 using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Model;
@@ -24,7 +23,6 @@ internal sealed class HostedConsumer(
 #pragma warning restore CA2213
     private TaskCompletionSource? _hostStarted; // null if the service is started by hand, without a host
     private Task _consuming = Task.CompletedTask;
-    private ExceptionDispatchInfo? _failure;
 
     /// <summary>Checks the type of the jobs at the start, or is null for plain jobs.</summary>
     public Action<MessageBus>? CheckJobType { get; init; }
@@ -77,7 +75,6 @@ internal sealed class HostedConsumer(
     {
         await EndAsync(cancellationToken).ConfigureAwait(false);
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
-        Interlocked.Exchange(ref _failure, null)?.Throw();
     }
 
     public override void Dispose()
@@ -96,9 +93,8 @@ internal sealed class HostedConsumer(
         {
             // This is the clean stop.
         }
-        catch (Exception error)
+        catch (Exception)
         {
-            _failure = ExceptionDispatchInfo.Capture(error);
             ProcessExit.OnFailure();
             throw;
         }
