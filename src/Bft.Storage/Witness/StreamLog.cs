@@ -16,8 +16,6 @@ namespace Bft.Storage;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StreamLog : IOfStream
 {
-    private const int UsualCertificateBytes = 512;
-
     private volatile CandidateTable _candidates = CandidateTable.None;
     private Queue<(VerifiedCertificate Certificate, StoredCertificate Stored, JumpRecord? Jump)>? _recorded; // bound: one group commit, or two; null when empty
     private readonly int _statementLength;
@@ -230,24 +228,6 @@ public sealed class StreamLog : IOfStream
 
     /// <summary>What is recorded above the stored tip, by sequence, durable or about to be. For the thread that owns the journal.</summary>
     public IEnumerable<VerifiedStatement> RecordedAboveTip() => Candidates().Select(candidate => candidate.Statement);
-
-    /// <summary>
-    /// About how much of the journal the stream keeps from being deleted. For the thread that owns the journal.
-    /// </summary>
-    internal long JournalBytes => BatchBytes + (_index.Certificates.Count * BlockHeader.Alignment)
-        + Candidates().Sum(candidate => (long)candidate.Slot.BodyLength + BlockHeader.Alignment);
-
-    /// <summary>About what the batches up to the tip take once they are compacted. Any thread may read it.</summary>
-    internal long StoredBytes => BatchBytes + (_index.Certificates.Count * UsualCertificateBytes);
-
-    private long BatchBytes => BodyBytes + (_index.Slots.Count * 2 * _statementLength);
-
-    /// <summary>Returns about what a compaction would leave of <see cref="JournalBytes"/>.</summary>
-    internal long CompactedBytes()
-    {
-        IndexRows<StoredCertificate> certificates = _index.Certificates;
-        return JournalBytes - (certificates.Count * BlockHeader.Alignment) + certificates.Lengths(0, certificates.Count);
-    }
 
     /// <inheritdoc cref="DonePositions"/>
     internal DonePosition[] Done { get; set; } = [];
