@@ -16,11 +16,9 @@ internal static class Program
             return (int)ExitCode.Usage;
         }
 
-        // Help names the launcher's command, not the file that it starts. Signals are ours, and so are exceptions.
-        using StringWriter output = new();
-        InvocationConfiguration invocation = new() { ProcessTerminationTimeout = null, EnableDefaultExceptionHandler = false, Output = output };
+        // Signals are ours, and so are exceptions.
+        InvocationConfiguration invocation = new() { ProcessTerminationTimeout = null, EnableDefaultExceptionHandler = false };
         int code = await parse.InvokeAsync(invocation, interruption.Token);
-        await Console.Out.WriteAsync(output.ToString().Replace("Bft.Sim [", "bft sim [", StringComparison.Ordinal));
         return args.Length == 0 ? (int)ExitCode.Usage : code;
     }
 }

@@ -17,6 +17,7 @@ internal static class SimCommand
             SimOptions.List, SimOptions.PrintPlan, SimOptions.Log, SimOptions.Html, SimOptions.Json, SimOptions.Keep, SimOptions.NoShrink, SimOptions.ShrinkTime,
             SimOptions.Failures, SimOptions.Threads, SimOptions.CheckDeterminism, SimOptions.Plant, SimOptions.ListPlants, SimOptions.Prove, SimOptions.Full, SimOptions.Record,
         };
+        command.HelpName = "bft sim";
         HelpWithExamples.Add(command, $"""
             Examples:
               bft sim --seeds 1..1000                          run 1,000 seeds; shrink and save any failures
