@@ -30,8 +30,9 @@ public sealed class RestoredClusterTests
     {
         await using ProcessCluster cluster = new Fixture(release).Restore(Name);
 
-        (JsonElement export, JsonElement[] all) = await cluster.VerifyAsync("log.export");
+        (JsonElement export, JsonElement[] all) = await cluster.VerifyAsync("log.export --allow-partial");
 
+        Assert.Equal("[\"no-order\"]", export.GetProperty("reasons").GetRawText()); // Heads of 0.4.0 state no order.
         Assert.Equal("[1]", export.GetProperty("restores").GetRawText());
         Assert.Equal(["kept-0", "kept-1", "after"], all.Select(message => message.Text("payload")));
         Assert.Equal("kept-1", Assert.Single((await cluster.VerifyAsync("kept.receipt")).Messages).Text("payload"));
