@@ -120,7 +120,7 @@ run_unclaimed_projects() {
 # Two projects run at once, so that one uses the time in which the other waits. Long runs and measurements need the
 # whole machine.
 run_projects() {
-  export TMPDIR=$temporary BFT_TEST_LONG=0 DOTNET_CLI_UI_LANGUAGE=en
+  export TMPDIR=$temporary VSTEST_ARTIFACTS_DIRECTORY=$temporary BFT_TEST_LONG=0 DOTNET_CLI_UI_LANGUAGE=en
   [ "$tier" != long ] || BFT_TEST_LONG=1
   [ "$tier" != quick ] || hide_outside_programs
   if [ "$tier" != long ] && [ -z "${BFT_MEASURE:-}" ]; then

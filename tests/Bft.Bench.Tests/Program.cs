@@ -1,3 +1,10 @@
 using Bft.Bench.Tests.Queues;
+using Xunit.Runner.InProc.SystemConsole;
 
-await ScriptedWorker.RunAsync(args);
+if (args is not [TestParty.Option, .. string[] arguments])
+{
+    return await ConsoleRunner.Run(args);
+}
+
+await ScriptedWorker.RunAsync(arguments);
+return 0;

@@ -7,7 +7,6 @@ using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
 using Bft.Protocol.Verification;
 using Bft.Wire.Frames;
-using Xunit.Abstractions;
 
 namespace Bft.Cluster.Tests;
 

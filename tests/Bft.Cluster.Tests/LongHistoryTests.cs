@@ -12,7 +12,6 @@ using Bft.Protocol.Roles;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
 using Bft.Storage;
-using Xunit.Abstractions;
 
 namespace Bft.Cluster.Tests;
 

@@ -1,12 +1,18 @@
 using Bft.Cluster.Tests.Hostile;
+using Xunit.Runner.InProc.SystemConsole;
+
+if (args is not [TestParty.Option, string root, string kind])
+{
+    return await ConsoleRunner.Run(args);
+}
 
 // The attacker of FullFloodTests, in a process of its own: floods again and again, and prints a line whenever the witness has dropped all of one.
-ProcessCluster cluster = new(Timeout.InfiniteTimeSpan, root: args[0]);
+ProcessCluster cluster = new(Timeout.InfiniteTimeSpan, root: root);
 cluster.Read();
-if (args[1] == GreedyOrganisation.Name)
+if (kind == GreedyOrganisation.Name)
 {
     await new GreedyOrganisation(cluster).RunAsync();
-    return;
+    return 0;
 }
 
 Floods floods = new(cluster);
@@ -15,7 +21,7 @@ while (true)
     using CancellationTokenSource deadline = new(5 * ProcessCluster.Patience);
     try
     {
-        await floods.RunAsync(args[1], deadline.Token);
+        await floods.RunAsync(kind, deadline.Token);
     }
     catch (IOException)
     {

@@ -16,9 +16,9 @@ public sealed partial class ReloadTests : IAsyncLifetime
 {
     private ProcessCluster _cluster = null!;
 
-    public async Task InitializeAsync() => _cluster = await ProcessCluster.StartedAsync();
+    public async ValueTask InitializeAsync() => _cluster = await ProcessCluster.StartedAsync();
 
-    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
     public async Task A_client_that_is_struck_off_loses_its_open_calls_and_one_that_is_put_back_is_served_while_others_go_on()

@@ -12,9 +12,9 @@ public sealed class SecretTests : IAsyncLifetime
     private readonly StringBuilder _printed = new();
     private ProcessCluster _cluster = null!;
 
-    public async Task InitializeAsync() => _cluster = await ProcessCluster.StartedAsync();
+    public async ValueTask InitializeAsync() => _cluster = await ProcessCluster.StartedAsync();
 
-    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
     public async Task No_private_key_is_in_what_is_printed_whatever_goes_wrong()

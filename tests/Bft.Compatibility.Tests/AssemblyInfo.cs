@@ -1,2 +1,2 @@
 // Most tests start four witnesses, so running them side by side would only slow each of them down.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+[assembly: Xunit.v3.Parallelization(Mode = Xunit.Sdk.ParallelMode.None)]

@@ -1,2 +1,2 @@
 // Each class runs four witnesses, and several clusters at once would starve each other on a small machine.
-[assembly: CollectionBehavior(MaxParallelThreads = 2)]
+[assembly: Xunit.v3.Parallelization(MaxThreads = 2)]

@@ -15,9 +15,9 @@ public abstract class ClusterTest : IAsyncLifetime
 
     protected static Message Text(string text, string key = "") => new(Encoding.UTF8.GetBytes(text)) { Key = Encoding.UTF8.GetBytes(key) };
 
-    public virtual async Task InitializeAsync() => Cluster = await BftTestCluster.StartAsync(Options, Limit);
+    public virtual async ValueTask InitializeAsync() => Cluster = await BftTestCluster.StartAsync(Options, Limit);
 
-    public virtual Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
+    public virtual ValueTask DisposeAsync() => Cluster.DisposeAsync();
 
     /// <summary>A publisher has its certificate a moment before the witnesses have stored it.</summary>
     /// <remarks>A witness that lags stores several batches under one certificate, and retention deletes those only together.</remarks>

@@ -26,7 +26,7 @@ public abstract class GroupTest : ClusterTest
 
     protected GroupAdmin Admin { get; private set; } = null!;
 
-    public override async Task InitializeAsync()
+    public override async ValueTask InitializeAsync()
     {
         await base.InitializeAsync();
         (Alice, Carol) = (Cluster.CreateBus("alice"), Cluster.CreateBus("carol"));

@@ -13,7 +13,7 @@ public sealed class HostingTests : ClusterTest
 {
     protected override TestClusterOptions Options => new() { Topics = ["closed: {publish: [alice], read: [alice]}"] };
 
-    public override Task DisposeAsync()
+    public override ValueTask DisposeAsync()
     {
         Environment.ExitCode = 0;
         return base.DisposeAsync();

@@ -16,14 +16,14 @@ public sealed class MessageBusTests : ClusterTest
     protected override TestClusterOptions Options =>
         new() { Clients = ["publisher", "other"], Topics = ["closed: {publish: [other], read: [other]}"] };
 
-    public override async Task InitializeAsync()
+    public override async ValueTask InitializeAsync()
     {
         await base.InitializeAsync();
         _client = Cluster.Connect("publisher");
         _bus = _client.CreateBus();
     }
 
-    public override async Task DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         await _bus.DisposeAsync();
         await base.DisposeAsync();

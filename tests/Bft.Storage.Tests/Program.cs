@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using Bft.Configuration;
+using Xunit.Runner.InProc.SystemConsole;
 
 namespace Bft.Storage.Tests;
 
@@ -21,7 +22,18 @@ internal static class Program
     public const string Turn = "turn";
     public const string Taken = "taken";
 
-    private static void Main(string[] arguments)
+    private static async Task<int> Main(string[] args)
+    {
+        if (args is not [TestParty.Option, .. string[] arguments])
+        {
+            return await ConsoleRunner.Run(args);
+        }
+
+        Play(arguments);
+        return 0;
+    }
+
+    private static void Play(string[] arguments)
     {
         if (arguments is [Listen, string place])
         {

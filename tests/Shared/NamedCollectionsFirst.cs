@@ -1,4 +1,5 @@
-using Xunit.Abstractions;
+using Xunit.Sdk;
+using Xunit.v3;
 
 namespace Bft.Testing;
 
@@ -9,8 +10,11 @@ namespace Bft.Testing;
 /// </remarks>
 public sealed class NamedCollectionsFirst : ITestCollectionOrderer
 {
-    public IEnumerable<ITestCollection> OrderTestCollections(IEnumerable<ITestCollection> testCollections) =>
-        testCollections
-            .OrderBy(collection => collection.DisplayName.StartsWith("Test collection for ", StringComparison.Ordinal))
-            .ThenBy(collection => collection.DisplayName, StringComparer.Ordinal);
+    public IReadOnlyCollection<T> OrderTestCollections<T>(IReadOnlyCollection<T> testCollections)
+        where T : ITestCollection =>
+    [
+        .. testCollections
+            .OrderBy(collection => collection.TestCollectionDisplayName.StartsWith("Test collection for ", StringComparison.Ordinal))
+            .ThenBy(collection => collection.TestCollectionDisplayName, StringComparer.Ordinal),
+    ];
 }

@@ -1,26 +1,22 @@
-using Xunit.Abstractions;
-using Xunit.Sdk;
+using Xunit.v3;
 
 namespace Bft.Testing;
 
 /// <summary>A test that needs these programs on the PATH. It belongs to the tier CI, and never to the quick one.</summary>
 /// <remarks>The attributes for other needs, such as root, derive from this one.</remarks>
 [AttributeUsage(AttributeTargets.Method)]
-[TraitDiscoverer("Bft.Testing.CiTraitDiscoverer", "Bft.Tests.Shared")]
 public class ProgramFactAttribute : FactAttribute, ITraitAttribute
 {
-    public ProgramFactAttribute(params string[] names) => base.Skip = OutsideProgram.SkipReason(names);
+    public ProgramFactAttribute(params string[] names) => Skip = OutsideProgram.SkipReason(names);
+
+    public IReadOnlyCollection<KeyValuePair<string, string>> GetTraits() => [new("Category", "CI")];
 }
 
 /// <inheritdoc cref="ProgramFactAttribute"/>
 [AttributeUsage(AttributeTargets.Method)]
-[TraitDiscoverer("Bft.Testing.CiTraitDiscoverer", "Bft.Tests.Shared")]
 public class ProgramTheoryAttribute : TheoryAttribute, ITraitAttribute
 {
-    public ProgramTheoryAttribute(params string[] names) => base.Skip = OutsideProgram.SkipReason(names);
-}
+    public ProgramTheoryAttribute(params string[] names) => Skip = OutsideProgram.SkipReason(names);
 
-public sealed class CiTraitDiscoverer : ITraitDiscoverer
-{
-    public IEnumerable<KeyValuePair<string, string>> GetTraits(IAttributeInfo traitAttribute) => [new("Category", "CI")];
+    public IReadOnlyCollection<KeyValuePair<string, string>> GetTraits() => [new("Category", "CI")];
 }

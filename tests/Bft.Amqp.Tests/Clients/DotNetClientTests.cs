@@ -84,7 +84,7 @@ public sealed class DotNetClientTests(Brokers brokers) : ClientTests(brokers)
         }
     });
 
-    public override async Task DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         await Task.WhenAll(_connections.Select(connection => connection.DisposeAsync().AsTask()));
         await base.DisposeAsync();

@@ -1,11 +1,10 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using Xunit.Abstractions;
 
 namespace Bft.Amqp.Tests.Clients;
 
 /// <summary>Runs the integration tests that come with Debian's package of RabbitMQ's Go client.</summary>
-public sealed partial class GoSuiteTests(Brokers brokers, ITestOutputHelper output) : ClientTests(brokers), IDisposable
+public sealed partial class GoSuiteTests(Brokers brokers, ITestOutputHelper output) : ClientTests(brokers)
 {
     private const string GoPath = "/usr/share/gocode";
     private const string Package = "github.com/rabbitmq/amqp091-go";
@@ -41,7 +40,11 @@ public sealed partial class GoSuiteTests(Brokers brokers, ITestOutputHelper outp
                 + string.Join("\n\n", missed.Select(test => gatewayFailures[test])));
     }
 
-    public void Dispose() => Directory.Delete(_folder, recursive: true);
+    public override async ValueTask DisposeAsync()
+    {
+        await base.DisposeAsync();
+        Directory.Delete(_folder, recursive: true);
+    }
 
     /// <summary>These tests connect only to AMQP_URL. The package's examples name other hosts, and never run.</summary>
     private static IEnumerable<string> IntegrationTests() => Directory.GetFiles(Sources, "*_test.go")

@@ -68,7 +68,7 @@ public sealed class MassTransitTests(Brokers brokers) : ClientTests(brokers)
         Assert.Equal(0u, await channel.QueueDeleteAsync(_queue));
     }
 
-    public override async Task DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         if (_services is not null)
         {

@@ -9,7 +9,6 @@ using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using RabbitMQ.Client;
 using RabbitMQ.Client.Events;
-using Xunit.Abstractions;
 
 namespace Bft.Amqp.Tests.Failures;
 

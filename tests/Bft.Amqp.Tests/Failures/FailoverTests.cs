@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Bft.Cli.Processes;
 using RabbitMQ.Client;
-using Xunit.Abstractions;
 
 namespace Bft.Amqp.Tests.Failures;
 
@@ -77,13 +76,13 @@ public sealed class FailoverTests(ITestOutputHelper output)
             await Record.ExceptionAsync(async () =>
             {
                 IConnection connection = await factory.CreateConnectionAsync(over);
-                _ = Record.ExceptionAsync(() => use(connection));
+                _ = Record.ExceptionAsync(() => use(connection)).AsTask();
                 while (connection.IsOpen && !over.IsCancellationRequested)
                 {
                     await Task.Delay(20, CancellationToken.None);
                 }
 
-                _ = Record.ExceptionAsync(() => connection.DisposeAsync().AsTask());
+                _ = Record.ExceptionAsync(() => connection.DisposeAsync().AsTask()).AsTask();
             });
             await Task.Delay(100, CancellationToken.None);
         }

@@ -1,6 +1,5 @@
 using Bft.Cli.Processes;
 using RabbitMQ.Client;
-using Xunit.Abstractions;
 
 namespace Bft.Amqp.Tests.Failures;
 

@@ -49,7 +49,7 @@ internal sealed class Load
                 await channel.BasicPublishAsync("in", "", true, new BasicProperties { Persistent = true }, body);
                 Confirmed[number] = true;
             }
-        })));
+        }).AsTask()));
     }
 
     /// <param name="connection">The connection.</param>

@@ -3,7 +3,6 @@ using System.Diagnostics;
 using System.Globalization;
 using RabbitMQ.Client;
 using RabbitMQ.Client.Events;
-using Xunit.Abstractions;
 
 namespace Bft.Amqp.Tests.Failures;
 

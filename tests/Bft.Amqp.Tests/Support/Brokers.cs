@@ -15,9 +15,9 @@ public sealed class Brokers : IAsyncLifetime
     /// <summary>Fails if the shared gateway has logged an internal error since the last call.</summary>
     public void AssertNoInternalError() => Started(_gateway)?.AssertNoInternalError();
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await (Started(_rabbit)?.DisposeAsync() ?? ValueTask.CompletedTask);
         await (Started(_gateway)?.DisposeAsync() ?? ValueTask.CompletedTask);
@@ -37,11 +37,11 @@ public abstract class BrokerTests(Brokers brokers) : IAsyncLifetime
 {
     protected Brokers Brokers => brokers;
 
-    public virtual Task InitializeAsync() => Task.CompletedTask;
+    public virtual ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public virtual Task DisposeAsync()
+    public virtual ValueTask DisposeAsync()
     {
         brokers.AssertNoInternalError();
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 }

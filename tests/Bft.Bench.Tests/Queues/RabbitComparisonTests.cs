@@ -1,7 +1,6 @@
 using Bft.Bench.Peers;
 using Bft.Bench.Tests.Peers;
 using RabbitMQ.Client;
-using Xunit.Abstractions;
 
 namespace Bft.Bench.Tests.Queues;
 

@@ -201,7 +201,7 @@ internal sealed class ScriptRun(IScriptedQueue queue) : IAsyncDisposable
         string dotnet = Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet";
         foreach (int index in Enumerable.Range(0, _workers.Length).Where(index => _workers[index] is null or { HasExited: true }))
         {
-            string[] arguments = ["exec", typeof(ScriptRun).Assembly.Location, .. queue.ArgumentsOf(index, hasAckWait)];
+            string[] arguments = ["exec", typeof(ScriptRun).Assembly.Location, TestParty.Option, .. queue.ArgumentsOf(index, hasAckWait)];
             TaskCompletionSource<ChildProcess> self = new();
             _workers[index] = new ChildProcess(dotnet, AppContext.BaseDirectory, arguments, line => _events.Writer.TryWrite((self.Task.Result, line)));
             self.SetResult(_workers[index]);

@@ -59,7 +59,7 @@ public sealed class KeptDemo : IAsyncLifetime
 
     public string Folder => End.GetProperty("folder").GetString()!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         string input = Path.Combine(_root, "input");
         await File.WriteAllTextAsync(input, "one\n\ntwo\r\nthree");
@@ -68,9 +68,9 @@ public sealed class KeptDemo : IAsyncLifetime
         End = result.Events[^1];
     }
 
-    public Task DisposeAsync()
+    public ValueTask DisposeAsync()
     {
         Directory.Delete(_root, recursive: true);
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 }

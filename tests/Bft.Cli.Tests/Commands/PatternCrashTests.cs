@@ -6,7 +6,6 @@ using System.Text.Json;
 using Bft.Cli.Tests.Support;
 using Bft.Client;
 using Bft.Protocol.Bodies;
-using Xunit.Abstractions;
 
 namespace Bft.Cli.Tests.Commands;
 

@@ -131,8 +131,8 @@ public sealed class PublishTests(RunningCluster running)
     {
         BftResult empty = await _cluster.RunAsync("publish", "empty");
         BftResult noLines = await _cluster.RunAsync("publish", "empty", "--lines", "-");
-        BftResult closed = await BftProcess.ShellAsync($"$BFT publish empty --cluster {_cluster.Yaml} <&-");
-        BftResult closedLines = await BftProcess.ShellAsync($"$BFT publish empty --cluster {_cluster.Yaml} --lines - <&-");
+        BftResult closed = await BftProcess.ShellAsync($"$BFT publish empty --cluster {_cluster.Yaml} {BftProcess.NoInput}");
+        BftResult closedLines = await BftProcess.ShellAsync($"$BFT publish empty --cluster {_cluster.Yaml} --lines - {BftProcess.NoInput}");
 
         Assert.Equal((int)ExitCode.Usage, empty.ExitCode);
         Assert.Contains("standard input is empty", empty.Error, StringComparison.Ordinal);

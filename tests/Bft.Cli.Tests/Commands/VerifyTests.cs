@@ -86,7 +86,7 @@ public sealed class VerifyTests(RunningCluster running)
         BftResult receipts = await _cluster.RunAsync(await File.ReadAllBytesAsync(receipt), "verify", "-", "--payload", payload);
         BftResult cut = await _cluster.RunAsync((await File.ReadAllBytesAsync(receipt)).AsMemory()[..^1], "verify", "-");
         BftResult proof = await _cluster.RunAsync(evidence, "verify", "-");
-        BftResult closed = await BftProcess.ShellAsync($"$BFT verify - --cluster {_cluster.Yaml} <&-");
+        BftResult closed = await BftProcess.ShellAsync($"$BFT verify - --cluster {_cluster.Yaml} {BftProcess.NoInput}");
 
         Assert.True(receipts.ExitCode == 0, receipts.ToString());
         Assert.Equal((int)ExitCode.Invalid, cut.ExitCode);

@@ -22,9 +22,9 @@ public sealed class SharedDashboard : IAsyncLifetime
 
     public TestCluster Cluster { get; } = new();
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         if (_browser is { IsCompletedSuccessfully: true })
         {

@@ -4,7 +4,6 @@ using Bft.Cli.Tests.Support;
 using Bft.Gateway.Tests;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
-using Xunit.Abstractions;
 
 namespace Bft.Cli.Tests.Gateway;
 

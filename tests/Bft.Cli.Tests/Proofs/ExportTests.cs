@@ -4,7 +4,6 @@ using System.Text.Json;
 using Bft.Cli.Tests.Support;
 using Bft.Client;
 using Bft.Protocol.Membership;
-using Xunit.Abstractions;
 
 namespace Bft.Cli.Tests.Proofs;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Bft.Cli.Tests.Support;
-using Xunit.Abstractions;
 
 namespace Bft.Cli.Tests.Secrets;
 

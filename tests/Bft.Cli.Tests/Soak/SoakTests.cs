@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Bft.Cli.Tests.Gateway;
 using Bft.Cli.Tests.Support;
-using Xunit.Abstractions;
 
 namespace Bft.Cli.Tests.Soak;
 

@@ -36,6 +36,9 @@ public sealed partial class BftProcess : IDisposable
 
     public static string Program { get; } = TestedProgram.Override ?? Path.Combine(AppContext.BaseDirectory, "bft");
 
+    /// <summary>Only the native program can start with a closed standard input. The runtime of the built one refuses.</summary>
+    public static string NoInput { get; } = TestedProgram.Override is null ? "</dev/null" : "<&-";
+
     public int Id => _process.Id;
 
     public StreamWriter Input => _process.Input;

@@ -75,12 +75,12 @@ public sealed class RunningCluster : IAsyncLifetime
 {
     public TestCluster Cluster { get; } = new();
 
-    public Task InitializeAsync() => Cluster.StartAsync(0, 1, 2, 3);
+    public async ValueTask InitializeAsync() => await Cluster.StartAsync(0, 1, 2, 3);
 
-    public Task DisposeAsync()
+    public ValueTask DisposeAsync()
     {
         Cluster.Dispose();
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 }
 

@@ -9,7 +9,7 @@ using Bft.Protocol.Model;
 namespace Bft.Client.Tests;
 
 /// <summary>Four real witnesses with the organisations acme and globex.</summary>
-public abstract class DirectoryCluster : IAsyncLifetime, IDisposable
+public abstract class DirectoryCluster : IAsyncLifetime
 {
     private readonly CancellationTokenSource _limit = new(TimeSpan.FromMinutes(2));
     private readonly List<BftClient> _clients = [];
@@ -27,24 +27,19 @@ public abstract class DirectoryCluster : IAsyncLifetime, IDisposable
 
     protected CancellationToken Token => _limit.Token;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         Cluster = await BftTestCluster.StartAsync(
             new() { Clients = ["listed"], Organisations = ["acme", "globex"], Log = Log.Enqueue }, Token);
         (Acme, Globex) = (Cluster.Connect("admin@acme"), Cluster.Connect("admin@globex"));
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await Task.WhenAll(_clients.Select(client => client.DisposeAsync().AsTask()));
         await Cluster.DisposeAsync();
-    }
-
-    public void Dispose()
-    {
         _keys.ForEach(key => key.Dispose());
         _limit.Dispose();
-        GC.SuppressFinalize(this);
     }
 
     /// <summary>Connects with a new key, or again with the key and the data of another client.</summary>

@@ -4,7 +4,6 @@ using Bft.Crypto;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
-using Xunit.Abstractions;
 
 namespace Bft.Client.Tests.Publishing;
 

@@ -15,9 +15,9 @@ public sealed class SharedCluster : IAsyncLifetime
     /// <summary>A folder that goes away with the cluster.</summary>
     public string Folder(string name) => Path.Combine(_data, name);
 
-    public async Task InitializeAsync() => Cluster = await LocalCluster.StartedAsync();
+    public async ValueTask InitializeAsync() => Cluster = await LocalCluster.StartedAsync();
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await Cluster.DisposeAsync();
         Directory.Delete(_data, recursive: true);

@@ -15,9 +15,9 @@ public sealed class CatchUpTests : IAsyncLifetime
 
     private ProcessCluster _cluster = null!;
 
-    public async Task InitializeAsync() => _cluster = await ProcessCluster.StartedAsync();
+    public async ValueTask InitializeAsync() => _cluster = await ProcessCluster.StartedAsync();
 
-    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
     public async Task W8_a_witness_catches_up_though_the_first_peer_that_it_asks_is_silent()

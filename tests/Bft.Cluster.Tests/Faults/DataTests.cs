@@ -130,7 +130,7 @@ public sealed class DataCluster : IAsyncLifetime
 
     public string Older => Cluster.DataOf(3) + "-older";
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         Cluster = await ProcessCluster.StartedAsync();
         await PublishAsync(10);
@@ -147,7 +147,7 @@ public sealed class DataCluster : IAsyncLifetime
         await Levels.ReachedAsync(Cluster);
     }
 
-    public Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => Cluster.DisposeAsync();
 
     public async Task<StreamId> PublishAsync(int count)
     {

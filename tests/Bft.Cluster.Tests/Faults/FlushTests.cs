@@ -23,14 +23,14 @@ public sealed class FlushTests : IAsyncLifetime
         Nothing,
     }
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await ProcessCluster.StartedAsync();
         _book = new AckBook(_cluster.File.Committee);
         _tap = new AckTap(_cluster, "twin", _book);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _tap.DisposeAsync();
         await _cluster.DisposeAsync();

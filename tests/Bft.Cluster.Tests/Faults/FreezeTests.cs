@@ -16,7 +16,7 @@ public sealed class FreezeTests : IAsyncLifetime
     private AckTap _tap = null!;
     private Traffic _traffic = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await ProcessCluster.StartedAsync();
         _book = new AckBook(_cluster.File.Committee);
@@ -25,7 +25,7 @@ public sealed class FreezeTests : IAsyncLifetime
         await _traffic.ProgressAsync("before anything happens");
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _traffic.DisposeAsync();
         await _tap.DisposeAsync();

@@ -11,9 +11,9 @@ public sealed class FullDiskTests : IAsyncLifetime
     private const int Full = 3;
     private ProcessCluster _cluster = null!;
 
-    public async Task InitializeAsync() => _cluster = await ProcessCluster.MadeAsync();
+    public async ValueTask InitializeAsync() => _cluster = await ProcessCluster.MadeAsync();
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [MountFact]
     public async Task S5_a_full_witness_stays_up_starts_on_a_disk_that_others_have_filled_and_catches_up_when_there_is_room()

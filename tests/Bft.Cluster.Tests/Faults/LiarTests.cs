@@ -15,14 +15,14 @@ public sealed class LiarTests : IAsyncLifetime
     private ProcessCluster _cluster = null!;
     private LyingWitness _liar = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await ProcessCluster.MadeAsync();
         _liar = await LyingWitness.StartAsync(_cluster, Liar);
         await _cluster.StartAsync(Honest);
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _cluster.DisposeAsync();
         await _liar.DisposeAsync();

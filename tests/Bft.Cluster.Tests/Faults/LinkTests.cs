@@ -3,7 +3,6 @@ using System.Globalization;
 using Bft.Client;
 using Bft.Cluster.Tests.Support;
 using Bft.Protocol.Bodies;
-using Xunit.Abstractions;
 
 namespace Bft.Cluster.Tests.Faults;
 
@@ -17,7 +16,7 @@ public sealed class LinkTests(LinkedCluster linked, ITestOutputHelper output) : 
     private AckTap _tap = null!;
     private Traffic _traffic = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         Set(_network.All(), Weather.Fair);
         _tap = new AckTap(_cluster, "publisher", _book); // past the links: it hears what is said, whatever they do
@@ -25,7 +24,7 @@ public sealed class LinkTests(LinkedCluster linked, ITestOutputHelper output) : 
         await _traffic.ProgressAsync("before anything happens");
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _traffic.DisposeAsync();
         await _tap.DisposeAsync();
@@ -185,14 +184,14 @@ public sealed class LinkedCluster : IAsyncLifetime
 
     internal Network Network { get; private set; } = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         Cluster = await ProcessCluster.MadeAsync();
         Network = Network.Of(Cluster);
         await Cluster.StartAsync();
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await Cluster.DisposeAsync();
         await Network.DisposeAsync();

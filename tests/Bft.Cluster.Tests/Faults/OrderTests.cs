@@ -18,9 +18,9 @@ public sealed class OrderTests : IAsyncLifetime
     private readonly string _trace = Path.GetTempFileName();
     private ProcessCluster _cluster = null!;
 
-    public async Task InitializeAsync() => _cluster = await ProcessCluster.MadeAsync();
+    public async ValueTask InitializeAsync() => _cluster = await ProcessCluster.MadeAsync();
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _cluster.DisposeAsync();
         File.Delete(_trace);

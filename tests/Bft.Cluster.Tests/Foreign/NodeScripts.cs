@@ -11,7 +11,7 @@ public sealed class NodeScripts : IAsyncLifetime
     public static string? WhyMissing { get; } = OutsideProgram.SkipReason("node", "npm");
 
     /// <summary>Installs what the lock file names, unless it is there.</summary>
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         string installed = Path.Combine(Folder, "node_modules", ".package-lock.json");
         string wanted = Path.Combine(Folder, "package-lock.json");
@@ -21,7 +21,7 @@ public sealed class NodeScripts : IAsyncLifetime
         }
     }
 
-    public Task DisposeAsync() => Task.CompletedTask;
+    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     /// <returns>What the program printed; it must end well.</returns>
     public static Task<string> RunAsync(string program, params string[] arguments) => RunAsync(Start(program, arguments));

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Bft.Cluster.Tests.Support;
 using Grpc.Core;
-using Xunit.Abstractions;
 
 namespace Bft.Cluster.Tests.Hostile;
 

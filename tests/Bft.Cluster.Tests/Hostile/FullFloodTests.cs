@@ -60,7 +60,7 @@ public sealed class FullFloodTests
         public Attacker(ProcessCluster cluster, string kind)
         {
             string dotnet = Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet";
-            string[] arguments = ["--idle", "0", dotnet, "exec", Path.Combine(AppContext.BaseDirectory, "Bft.Cluster.Tests.dll"), cluster.Folder.Root, kind];
+            string[] arguments = ["--idle", "0", dotnet, "exec", Path.Combine(AppContext.BaseDirectory, "Bft.Cluster.Tests.dll"), TestParty.Option, cluster.Folder.Root, kind];
             _process = Process.Start(new ProcessStartInfo("chrt", arguments) { RedirectStandardOutput = true })!;
             _reading = ReadAsync();
         }

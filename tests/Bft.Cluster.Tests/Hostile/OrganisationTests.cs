@@ -10,7 +10,6 @@ using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Wire.Frames;
 using Grpc.Core;
-using Xunit.Abstractions;
 
 namespace Bft.Cluster.Tests.Hostile;
 
@@ -32,7 +31,7 @@ public sealed class OrganisationTests(ITestOutputHelper output) : IAsyncLifetime
 
     private ChildProcess[] Witnesses => [.. ClusterFolder.Witnesses.Select(index => _cluster[index])];
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await ProcessCluster.MadeAsync("client");
         IEnumerable<string> lines = (await File.ReadAllLinesAsync(_cluster.ClusterPath)).Select(line =>
@@ -46,7 +45,7 @@ public sealed class OrganisationTests(ITestOutputHelper output) : IAsyncLifetime
             $"  - {{name: {name}, topics: [\"{name}/*\"], admins: [\"{GreedyOrganisation.KeyOf($"admin@{name}").PublicKey}\"]}}\n";
     }
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [Fact]
     public async Task D8_an_organisation_that_goes_to_all_limits_ends_no_witness_and_costs_another_no_message()
@@ -66,7 +65,7 @@ public sealed class OrganisationTests(ITestOutputHelper output) : IAsyncLifetime
         _times.Clear();
         ChildProcess greedy = _cluster.Start(
             Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet",
-            ["exec", typeof(OrganisationTests).Assembly.Location, _cluster.Folder.Root, GreedyOrganisation.Name]);
+            ["exec", typeof(OrganisationTests).Assembly.Location, TestParty.Option, _cluster.Folder.Root, GreedyOrganisation.Name]);
         await greedy.SaysAsync(GreedyOrganisation.Begun);
         _clock.Start();
         try

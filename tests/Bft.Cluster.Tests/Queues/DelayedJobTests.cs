@@ -5,7 +5,6 @@ using Bft.Client;
 using Bft.Cluster.Tests.Hostile;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
-using Xunit.Abstractions;
 
 namespace Bft.Cluster.Tests.Queues;
 

@@ -12,9 +12,9 @@ public sealed class LocalTests : IAsyncLifetime
 {
     private ProcessCluster _cluster = null!;
 
-    public async Task InitializeAsync() => _cluster = await ProcessCluster.MadeAsync();
+    public async ValueTask InitializeAsync() => _cluster = await ProcessCluster.MadeAsync();
 
-    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
     public async Task A_cluster_over_Unix_sockets_delivers_and_goes_on_after_kill_9()

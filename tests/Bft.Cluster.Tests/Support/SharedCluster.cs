@@ -5,14 +5,14 @@ public sealed class SharedCluster : IAsyncLifetime
 {
     public ProcessCluster Cluster { get; private set; } = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         Cluster = await ProcessCluster.MadeAsync();
         Cluster.Launch(0, before: "env"); // Tests measure this witness's memory, so it must not get a pooled process.
         await Cluster.StartAsync();
     }
 
-    public Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => Cluster.DisposeAsync();
 }
 
 [CollectionDefinition(Name)]

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Bft.Cluster.Tests.Support;
-using Xunit.Abstractions;
 
 namespace Bft.Cluster.Tests.Tiering;
 

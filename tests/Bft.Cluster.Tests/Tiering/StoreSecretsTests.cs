@@ -140,7 +140,7 @@ public sealed class StoreSecretsTests
         TieringFile settings = TieringFile.Load(mock.WriteSettings(more: ""));
         Assert.Throws<ClusterFileException>(() => store.Reload(settings, NewRole()));
         await Wait.UntilAsync(
-            async () => (await Record.ExceptionAsync(() => store.ListAsync("", null))).Message.Contains(token, StringComparison.Ordinal),
+            async () => (await Record.ExceptionAsync(() => store.ListAsync("", null)))!.Message.Contains(token, StringComparison.Ordinal),
             () => "No failure names the token.");
     }
 

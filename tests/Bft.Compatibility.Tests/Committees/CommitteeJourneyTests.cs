@@ -1,13 +1,12 @@
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Receipts;
-using Xunit.Abstractions;
 
 namespace Bft.Compatibility.Tests;
 
 /// <summary>Takes a cluster that the release wrote through four changes under load, until none of its first witnesses is left.</summary>
 [Trait("Category", "Long")]
-public sealed class CommitteeJourneyTests(ITestOutputHelper output) : IAsyncLifetime, IAsyncDisposable
+public sealed class CommitteeJourneyTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private readonly ProcessCluster _cluster = new(TimeSpan.FromMinutes(20));
     private readonly List<LoadPublisher> _publishers = [];
@@ -64,11 +63,9 @@ public sealed class CommitteeJourneyTests(ITestOutputHelper output) : IAsyncLife
         static int ChangesSeenBy(ChildProcess witness) => witness.Output.Count(line => line.Contains("The committee has changed. Epoch", StringComparison.Ordinal));
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
     public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     private IEnumerable<LoadPublisher> Running => _publishers.Where(publisher => !publisher.Process.HasExited);
 

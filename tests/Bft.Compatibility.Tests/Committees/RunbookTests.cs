@@ -8,7 +8,7 @@ namespace Bft.Compatibility.Tests;
 
 /// <summary>Runs the runbooks of docs/committee.md and docs/operations.md one after another on one cluster.</summary>
 /// <remarks>After each one, all members must serve, reach one another, and agree with `bft check` on the addresses and pins.</remarks>
-public sealed class RunbookTests : IAsyncLifetime, IAsyncDisposable
+public sealed class RunbookTests : IAsyncLifetime
 {
     private readonly ProcessCluster _cluster = new(TimeSpan.FromMinutes(20));
     private int _published;
@@ -62,7 +62,7 @@ public sealed class RunbookTests : IAsyncLifetime, IAsyncDisposable
         Assert.Contains("Witness 0 has left, so its entry under 'witnesses' is not used.", await NotesAsync());
     }
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await _cluster.InitAsync(Programs.Bft, "client");
         ClusterFolder.Witnesses.ToList().ForEach(index => Operators.Start(index));
@@ -70,8 +70,6 @@ public sealed class RunbookTests : IAsyncLifetime, IAsyncDisposable
     }
 
     public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     private static int Count(ChildProcess witness, string text) => witness.Output.Count(line => line.Contains(text, StringComparison.Ordinal));
 

@@ -2,12 +2,11 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
-using Xunit.Abstractions;
 
 namespace Bft.Compatibility.Tests;
 
 /// <summary>An ordered topic with real processes for its witnesses, orderers, publishers and readers.</summary>
-public sealed class OrderJourneyTests(ITestOutputHelper output) : IAsyncLifetime, IAsyncDisposable
+public sealed class OrderJourneyTests(ITestOutputHelper output) : IAsyncLifetime
 {
     private static readonly TimeSpan SoakTime =
         TimeSpan.FromMinutes(double.Parse(Environment.GetEnvironmentVariable("BFT_SOAK_MINUTES") ?? "60", CultureInfo.InvariantCulture));
@@ -88,11 +87,9 @@ public sealed class OrderJourneyTests(ITestOutputHelper output) : IAsyncLifetime
         Assert.InRange(written, _orderers.Count, 3 * _orderers.Count); // Each repeats its record once a minute.
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
     public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     private static string[] OrderOf(string[] lines) =>
         [.. lines.Events("message").Select(one => $"{one.Text("orderPosition")} {one.Text("stream")} {one.Text("payload")}")];

@@ -10,7 +10,7 @@ public sealed class ExampleCluster : IAsyncLifetime
 
     public ProcessCluster Cluster { get; } = new(TimeSpan.FromMinutes(20));
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await Cluster.InitAsync(Programs.Bft);
         _program = await CSharpCompiler.CompileAsync(Cluster.Folder.PathOf("program"), Example.ProgramOfAll());
@@ -18,7 +18,7 @@ public sealed class ExampleCluster : IAsyncLifetime
         await Cluster.StartWitnessesAsync();
     }
 
-    public Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => Cluster.DisposeAsync();
 
     internal ChildProcess Start(Example example)
     {

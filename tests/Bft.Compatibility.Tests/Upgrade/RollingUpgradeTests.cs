@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Bft.Wire.Frames;
-using Xunit.Abstractions;
 
 namespace Bft.Compatibility.Tests;
 

@@ -19,10 +19,10 @@ public sealed class OrganisationTests : IAsyncLifetime
 
     private BftTestCluster _cluster = null!;
 
-    public async Task InitializeAsync() =>
+    public async ValueTask InitializeAsync() =>
         _cluster = await BftTestCluster.StartAsync(new() { Clients = ["other"], Organisations = ["acme", "globex"] });
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [Theory]
     [InlineData("*")]

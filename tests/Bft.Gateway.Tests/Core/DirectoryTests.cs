@@ -21,14 +21,14 @@ public sealed class DirectoryTests : IAsyncLifetime
     private BftTestCluster _cluster = null!;
     private BftClient _admin = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await BftTestCluster.StartAsync(new() { Clients = ["other"], Organisations = ["acme", "globex"] });
         _admin = _cluster.Connect("admin@acme");
         await ChangeAsync(edit => edit.AddClient(NewKey("gate")));
     }
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [Theory]
     [InlineData(Site)]

@@ -19,7 +19,7 @@ public sealed class GuestCluster : IAsyncLifetime
 
     public BftClient Guest { get; private set; } = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         Witnesses = await BftTestCluster.StartAsync(
             new() { Clients = ["gw1", "gw2", "gw3", "gw4"], Organisations = ["acme", "globex"] });
@@ -28,7 +28,7 @@ public sealed class GuestCluster : IAsyncLifetime
         Guest = Witnesses.Connect("admin@globex");
     }
 
-    public async Task DisposeAsync() => await Witnesses.DisposeAsync();
+    public async ValueTask DisposeAsync() => await Witnesses.DisposeAsync();
 }
 
 public sealed class GuestTests(GuestCluster cluster) : IClassFixture<GuestCluster>

@@ -26,7 +26,7 @@ public sealed class UndeliveredMessageTests : IAsyncLifetime
 
     private string KeyFolder => Path.Combine(_gateway.Client.DataDirectory!, "encryption-keys");
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await BftTestCluster.StartAsync(new() { Clients = ["other"], Organisations = ["acme"] });
         string path = Path.Combine(Path.GetDirectoryName(_cluster.ClusterFilePath)!, "gate", "identity.key");
@@ -44,7 +44,7 @@ public sealed class UndeliveredMessageTests : IAsyncLifetime
         _sender = _cluster.CreateBus("other");
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await _gateway.DisposeAsync();
         await _cluster.DisposeAsync();

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Bft.Protocol.Model;
-using Xunit.Abstractions;
 
 namespace Bft.Gateway.Tests.Differential;
 

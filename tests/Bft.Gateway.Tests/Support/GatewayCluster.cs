@@ -11,7 +11,7 @@ public sealed class GatewayCluster : IAsyncLifetime
 
     public BftTestCluster Witnesses { get; private set; } = null!;
 
-    public async Task InitializeAsync() => Witnesses = await BftTestCluster.StartAsync(
+    public async ValueTask InitializeAsync() => Witnesses = await BftTestCluster.StartAsync(
         new()
         {
             Clients = Clients,
@@ -19,7 +19,7 @@ public sealed class GatewayCluster : IAsyncLifetime
             Topics = [$"brief-*: {{publish: [{string.Join(", ", Clients)}], read: [{string.Join(", ", Clients)}], retainAge: 1s}}"],
         });
 
-    public async Task DisposeAsync() => await Witnesses.DisposeAsync();
+    public async ValueTask DisposeAsync() => await Witnesses.DisposeAsync();
 
     /// <summary>Starts a gateway that serves one new topic, which has the gateway's name.</summary>
     internal async Task<LocalGateway> StartAsync(Func<GatewayOptions, GatewayOptions>? change = null)

@@ -10,7 +10,7 @@ public sealed class DeadLetterRightsTests : DirectoryTest
     private const string Payroll = "acme/open/payroll";
     private const string Letters = "dead/mill@acme";
 
-    public override async Task InitializeAsync()
+    public override async ValueTask InitializeAsync()
     {
         await base.InitializeAsync();
         await SetReadersAsync("ann");

@@ -25,7 +25,7 @@ public abstract class DirectoryTest : ClusterTest
 
     protected override TestClusterOptions Options => new() { Organisations = ["acme", "globex"] };
 
-    public override async Task InitializeAsync()
+    public override async ValueTask InitializeAsync()
     {
         await base.InitializeAsync();
         _admin = Cluster.Connect("admin@acme");
@@ -39,7 +39,7 @@ public abstract class DirectoryTest : ClusterTest
         });
     }
 
-    public override async Task DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         await Task.WhenAll(_buses.ToArray().Select(StopAsync));
         await base.DisposeAsync();

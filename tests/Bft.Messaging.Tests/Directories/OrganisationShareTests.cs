@@ -16,9 +16,9 @@ public sealed class OrganisationShareTests(TwoOrganisations cluster) : IClassFix
 
     private CancellationToken Limit { get; } = new CancellationTokenSource(TimeSpan.FromMinutes(1)).Token;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
-    public Task DisposeAsync() => Task.WhenAll(_buses.Select(bus => bus.DisposeAsync().AsTask()));
+    public async ValueTask DisposeAsync() => await Task.WhenAll(_buses.Select(bus => bus.DisposeAsync().AsTask()));
 
     [Fact]
     public async Task A_request_is_passed_when_its_reply_topic_refuses_the_answer()

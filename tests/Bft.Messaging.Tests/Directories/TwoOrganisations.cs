@@ -17,14 +17,14 @@ public sealed class TwoOrganisations : IAsyncLifetime
 
     internal Dictionary<string, Lazy<BftClient>> Clients { get; } = [];
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _cluster = await BftTestCluster.StartAsync(new() { Organisations = ["acme", "globex"] });
         await Task.WhenAll(
             AddAsync("acme", ["ann", "ben", "cat"], ["acme/*", "dead/consume@acme"]), AddAsync("globex", Guests, []));
     }
 
-    public async Task DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         await Task.WhenAll(Clients.Values.Where(one => one.IsValueCreated).Select(one => one.Value.DisposeAsync().AsTask()));
         await _cluster.DisposeAsync();

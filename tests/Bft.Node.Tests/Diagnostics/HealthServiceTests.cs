@@ -12,13 +12,13 @@ public sealed class HealthServiceTests : IAsyncLifetime
     private GrpcHost _host = null!;
     private HealthClient _client = null!;
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         _host = await GrpcHost.StartAsync(_health);
         _client = new HealthClient(_host.Channel);
     }
 
-    public async Task DisposeAsync() => await _host.DisposeAsync();
+    public async ValueTask DisposeAsync() => await _host.DisposeAsync();
 
     [Fact]
     public async Task Check_answers_what_the_host_set()

@@ -6,14 +6,12 @@ using Bft.Storage;
 namespace Bft.Node.Tests.Hosting;
 
 /// <summary>What a witness refuses to start on, each with its exit code.</summary>
-public sealed class StartUpTests : IAsyncLifetime, IAsyncDisposable
+public sealed class StartUpTests : IAsyncLifetime
 {
     private const int SecondCommit = 4096; // the first one is empty
     private readonly LocalCluster _cluster = new();
 
-    public Task InitializeAsync() => Task.CompletedTask;
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 

@@ -8,17 +8,15 @@ using Grpc.Core;
 
 namespace Bft.Node.Tests.Publishing;
 
-public sealed class PublishTests : IAsyncLifetime, IAsyncDisposable
+public sealed class PublishTests : IAsyncLifetime
 {
     private readonly LocalCluster _cluster = new();
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         await Task.WhenAll(Enumerable.Range(0, 4).Select(index => _cluster.StartAsync(index)));
         await _cluster.AllAckAsync();
     }
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 

@@ -9,7 +9,7 @@ using Bft.Wire.Services;
 namespace Bft.Node.Tests.Replication;
 
 /// <summary>What a witness tells a peer is what the peer may cost it in return.</summary>
-public sealed class PeerLinksTests : IAsyncLifetime, IAsyncDisposable
+public sealed class PeerLinksTests : IAsyncLifetime
 {
     private static readonly AcksFrame Acks = new(new byte[1024]);
     private static readonly TipFrame Tip = new(new byte[1024]);
@@ -32,9 +32,7 @@ public sealed class PeerLinksTests : IAsyncLifetime, IAsyncDisposable
         }
     }
 
-    public Task InitializeAsync() => Task.CompletedTask;
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
     public async ValueTask DisposeAsync()
     {

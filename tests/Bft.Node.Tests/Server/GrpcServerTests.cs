@@ -16,9 +16,9 @@ public sealed class GrpcServerTests : IAsyncLifetime
 {
     private readonly LocalCluster _cluster = new();
 
-    public Task InitializeAsync() => _cluster.StartAsync(0, options => options with { Edge = options.Edge with { OffencesMax = 2 } });
+    public async ValueTask InitializeAsync() => await _cluster.StartAsync(0, options => options with { Edge = options.Edge with { OffencesMax = 2 } });
 
-    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
     public async Task Clients_that_disconnect_leave_no_defect_in_the_log()

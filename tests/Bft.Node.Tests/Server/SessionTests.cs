@@ -12,13 +12,11 @@ using Grpc.Core;
 
 namespace Bft.Node.Tests.Server;
 
-public sealed class SessionTests : IAsyncLifetime, IAsyncDisposable
+public sealed class SessionTests : IAsyncLifetime
 {
     private readonly LocalCluster _cluster = new();
 
-    public Task InitializeAsync() => _cluster.StartAsync(0);
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
+    public async ValueTask InitializeAsync() => await _cluster.StartAsync(0);
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 

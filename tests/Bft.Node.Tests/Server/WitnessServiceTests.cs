@@ -10,7 +10,7 @@ using Microsoft.AspNetCore.Builder;
 namespace Bft.Node.Tests.Server;
 
 /// <summary>What calls take of a witness while they last. The real server, without a core: the test takes what it would.</summary>
-public sealed class WitnessServiceTests : IAsyncLifetime, IAsyncDisposable
+public sealed class WitnessServiceTests : IAsyncLifetime
 {
     private readonly LocalCluster _cluster = new();
     private readonly NodeIdentity _identity;
@@ -45,9 +45,7 @@ public sealed class WitnessServiceTests : IAsyncLifetime, IAsyncDisposable
             new PeerService(_identity, limits, sessions, store, _core, _input, peers, new RecordCounts(), _lifetime));
     }
 
-    public Task InitializeAsync() => _server.StartAsync();
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
+    public async ValueTask InitializeAsync() => await _server.StartAsync();
 
     public async ValueTask DisposeAsync()
     {

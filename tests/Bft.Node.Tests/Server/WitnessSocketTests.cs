@@ -7,15 +7,13 @@ using Grpc.Core;
 namespace Bft.Node.Tests.Server;
 
 /// <summary>A witness's Unix socket: who may open it, what a hello on it says, and what becomes of its file.</summary>
-public sealed class WitnessSocketTests : IAsyncLifetime, IAsyncDisposable
+public sealed class WitnessSocketTests : IAsyncLifetime
 {
     private readonly LocalCluster _cluster = new(hasSockets: true);
 
     private string Place => _cluster.SocketOf(0);
 
-    public Task InitializeAsync() => Task.CompletedTask;
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
+    public ValueTask InitializeAsync() => ValueTask.CompletedTask;
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 

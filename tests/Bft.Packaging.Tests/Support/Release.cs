@@ -31,7 +31,7 @@ public sealed class Release : IAsyncLifetime
     /// <summary>The assemblies that packing and installing wrote to the folders of the normal build.</summary>
     public IReadOnlyList<string> NormalBuildOutput { get; private set; } = [];
 
-    public async Task InitializeAsync()
+    public async ValueTask InitializeAsync()
     {
         string clone = Path.Combine(Folder, "clone");
         await Child.RunAsync(Command("git", "clone", "--quiet", new Uri(Repository.Root).AbsoluteUri, clone));
@@ -53,11 +53,11 @@ public sealed class Release : IAsyncLifetime
         Archive = Path.Combine(Folder, Path.GetFileName(archive)[..^".tar.gz".Length]);
     }
 
-    public Task DisposeAsync()
+    public ValueTask DisposeAsync()
     {
         Directory.Delete(Folder, recursive: true);
         Directory.Delete(PackageCache, recursive: true);
-        return Task.CompletedTask;
+        return ValueTask.CompletedTask;
     }
 
     /// <summary>A command that runs in <see cref="Folder"/> as it would in a user's shell.</summary>

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Bft.Style.Tests;
-using Xunit.Abstractions;
 
 namespace Bft.Sim.Tests.Slice;
 

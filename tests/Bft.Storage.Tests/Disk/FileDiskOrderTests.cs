@@ -146,7 +146,7 @@ public sealed partial class FileDiskOrderTests : IDisposable
         const string Traced = "trace=mkdir,openat,fallocate,pwrite64,pwritev,pwritev2,fsync,fdatasync,rename,unlink,ftruncate";
         string log = _directory["strace"];
         using Process process = Process.Start(new ProcessStartInfo(
-            "strace", ["-f", "-y", "-o", log, "-e", Traced, .. options, "dotnet", "exec", typeof(Program).Assembly.Location, .. arguments])
+            "strace", ["-f", "-y", "-o", log, "-e", Traced, .. options, "dotnet", "exec", typeof(Program).Assembly.Location, TestParty.Option, .. arguments])
         {
             RedirectStandardOutput = true,
             UseShellExecute = false,

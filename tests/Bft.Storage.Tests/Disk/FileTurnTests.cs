@@ -29,7 +29,7 @@ public sealed class FileTurnTests : IDisposable
     [Fact]
     public async Task A_turn_is_waited_for_until_the_caller_gives_up_or_the_process_that_has_it_dies()
     {
-        using Process holder = Process.Start(new ProcessStartInfo("dotnet", ["exec", typeof(Program).Assembly.Location, Program.Turn, Shared]) { RedirectStandardInput = true, RedirectStandardOutput = true })!;
+        using Process holder = Process.Start(new ProcessStartInfo("dotnet", ["exec", typeof(Program).Assembly.Location, TestParty.Option, Program.Turn, Shared]) { RedirectStandardInput = true, RedirectStandardOutput = true })!;
         Assert.Equal(Program.Taken, await holder.StandardOutput.ReadLineAsync());
         using FileStream file = File.Open(Shared, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
         using CancellationTokenSource over = new();

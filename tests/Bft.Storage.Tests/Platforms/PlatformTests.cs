@@ -127,7 +127,7 @@ public sealed class PlatformTests : IDisposable
 
     private Process StartLocking(params (string Name, string Value)[] variables)
     {
-        ProcessStartInfo start = new("dotnet", ["exec", typeof(Program).Assembly.Location, Program.Lock, _directory.Root])
+        ProcessStartInfo start = new("dotnet", ["exec", typeof(Program).Assembly.Location, TestParty.Option, Program.Lock, _directory.Root])
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,

@@ -110,7 +110,7 @@ public sealed class LocalSocketTests : IDisposable
         Directory.CreateDirectory(folder);
         File.SetUnixFileMode(_folder, File.GetUnixFileMode(_folder) | UnixFileMode.OtherExecute);
         await RunAsync("chown", Listener, folder);
-        using Process process = Process.Start(new ProcessStartInfo("setpriv", ["--reuid", Listener, "--regid", Listener, "--clear-groups", "dotnet", "exec", typeof(Program).Assembly.Location, Program.Listen, place])
+        using Process process = Process.Start(new ProcessStartInfo("setpriv", ["--reuid", Listener, "--regid", Listener, "--clear-groups", "dotnet", "exec", typeof(Program).Assembly.Location, TestParty.Option, Program.Listen, place])
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,

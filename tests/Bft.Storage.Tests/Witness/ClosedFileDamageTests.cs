@@ -1,7 +1,6 @@
 using System.Globalization;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
-using Xunit.Abstractions;
 
 namespace Bft.Storage.Tests;
 

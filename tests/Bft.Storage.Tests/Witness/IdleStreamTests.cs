@@ -1,6 +1,5 @@
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
-using Xunit.Abstractions;
 
 namespace Bft.Storage.Tests;
 
