@@ -70,7 +70,6 @@ internal sealed class HostedConsumer(
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <summary>The host only logs a failed service. Throwing here makes its <c>RunAsync</c> fail too.</summary>
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         await EndAsync(cancellationToken).ConfigureAwait(false);
