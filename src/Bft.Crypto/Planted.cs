@@ -147,6 +147,8 @@ public static class Planted
         new("head-of-one-liar-binds", "an export must reach the tip that one head names"),
         new("head-of-one-liar-excuses", "an export may lack what one head calls deleted"),
         new("promise-excuses-young-deletion", "an export may lack younger messages than its topic's promised age"),
+        new("old-heads-date-a-file", "an export is whole as of its last round, although other heads in it are much later"),
+        new("old-heads-hide-order", "only the last round of an export must state its order"),
         new("hidden-batch-is-whole", "an export is whole with a batch of the present epoch that too few heads name"),
         new("former-orderers-rewrite", "an export may skip a cut between those of former orderers and of their successors"),
         new("orderers-share-one-account", "one orderer can use up what all may write to an append-only order"),

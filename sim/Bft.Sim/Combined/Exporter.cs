@@ -52,8 +52,9 @@ internal sealed class Exporter(SimulatedCluster cluster, int id, string name) : 
         Cluster.Simulation.Note(TraceKind.Note, Id, $"exports {topic}");
         using MemoryStream file = new();
         ExportRun run = new(new Host(Cluster, this, topic, order), new ExportWriter(file, Cluster.Cluster, topic) { Scheme = Cluster.Scheme }, topic);
-        ProofVerdict announced = await run.RunAsync(new SubscriptionOptions { UntilEnd = true, Ordered = order is not null }, withHeads: true)
+        ExportFacts facts = await run.RunAsync(new SubscriptionOptions { UntilEnd = true, Ordered = order is not null }, withHeads: true)
             .ConfigureAwait(false);
+        ProofVerdict announced = facts.Judge(settings);
         ProofVerdict verdict = Combined.Judge.Verify(file, topic, Cluster.Committee, settings, "A true export");
         if (verdict.Summary != announced.Summary)
         {

@@ -25,7 +25,8 @@ internal sealed class AuditorExport(SimulatedCluster cluster, AuditorParty audit
         _checker.OnExportBegun(topic);
         using MemoryStream file = new();
         ExportRun run = new(this, WriterOf(file), topic);
-        ProofVerdict announced = await run.RunAsync(new SubscriptionOptions { UntilEnd = true }, withHeads: true).ConfigureAwait(false);
+        ExportFacts facts = await run.RunAsync(new SubscriptionOptions { UntilEnd = true }, withHeads: true).ConfigureAwait(false);
+        ProofVerdict announced = facts.Judge();
         ProofVerdict verdict = Verify(file);
         if (verdict.Summary != announced.Summary)
         {

@@ -74,6 +74,11 @@ internal sealed class ExportAudit
             return false;
         }
 
+        if (part.IsListed)
+        {
+            ReportContents(slot.Stream, part, offset);
+        }
+
         AddGap(slot.Stream, part.Last.Following, slot.Sequence, offset);
         part.Previous = slot.Sequence == part.Last.Following ? part.Digest : null;
         (part.Last, part.Digest) = (slot.Sequence, null);

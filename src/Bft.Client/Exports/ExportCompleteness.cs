@@ -16,10 +16,13 @@ public sealed class ExportCompleteness
         Dictionary<StreamId, SlotRange> ranges = file.ToDictionary(stream => stream.Header.Id, stream => stream.Slots);
         (StreamHeader Stream, SlotRange Slots)[] deleted = [.. rounds.DeletedOf(ranges.GetValueOrDefault)];
         Rounds = rounds;
-        Order = round.Order;
+        Order = rounds.Order;
+#if PLANTED
+        Order = Planted.Is("old-heads-hide-order") ? round.Order : Order;
+#endif
         Committee = round.Committee;
         Witnesses = [.. round.Heads.Select(one => one.Head.Witness)];
-        AsOf = DateTimeOffset.FromUnixTimeMilliseconds(round.Heads.Min(one => one.Head.TimeMs));
+        AsOf = DateTimeOffset.FromUnixTimeMilliseconds(round.EarliestMs);
         IsRetired = Committee.Epoch != chain.Epoch;
         IsRestored = chain.Restores is [_, ..];
         Deleted = [.. deleted.Select(one => new SlotsSkipped(one.Stream.Id, one.Slots.First, one.Slots.End))];
@@ -73,7 +76,7 @@ public sealed class ExportCompleteness
     /// <summary>The batches that the file lacks because retention has deleted them.</summary>
     public IReadOnlyList<SlotsSkipped> Deleted { get; }
 
-    /// <summary>The time by which any purge or deletion had happened. It can be much later than <see cref="AsOf"/>.</summary>
+    /// <summary>The time by which any purge or deletion had happened.</summary>
     public DateTimeOffset DeletedBy => ExistedBy;
 
     /// <summary>The promise of an append-only topic, or null. One that a purge has broken counts as none.</summary>
@@ -90,7 +93,10 @@ public sealed class ExportCompleteness
 
     internal RoundSummary Rounds { get; }
 
-    /// <inheritdoc cref="HeadRound.Order"/>
+    /// <summary>Batches from within this time may be in the file or not.</summary>
+    internal TimeSpan Span => ExistedBy - AsOf;
+
+    /// <inheritdoc cref="RoundSummary.Order"/>
     internal Digest? Order { get; }
 
     /// <summary>Whether the promise has an age, and all that is <see cref="Deleted"/> has reached it.</summary>

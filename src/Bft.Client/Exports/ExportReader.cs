@@ -69,7 +69,7 @@ public sealed class ExportReader
     public ExportCompleteness? Completeness => Problems.Count == 0 ? _completeness : null;
 
     /// <summary>The order that the batches so far are in, or null if the export proves none.</summary>
-    public ExportedOrder? Order => _order.HasBegun ? _order : null;
+    public ExportedOrder? Order => _order.FirstBatch is null ? null : _order;
 
     /// <summary>The epochs that began with a restore from backups, by the given committee and the export so far.</summary>
     public IReadOnlyList<Epoch> Restores => _committee.Restores;

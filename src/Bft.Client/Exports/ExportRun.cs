@@ -23,7 +23,7 @@ internal interface IExportHost
 /// <remarks>
 /// The first heads say what the file must reach, and one reading nearly always does. In a busy topic the reading also brings
 /// newer batches, so later heads must confirm those. They also show what was deleted meanwhile, and another reading brings
-/// what too few witnesses had stored.
+/// what too few witnesses had stored. After a long reading, the later heads take the place of the first.
 /// </remarks>
 internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic topic)
 {
@@ -34,9 +34,9 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
     private readonly Dictionary<StreamId, Sequence> _starts = []; // of closed streams; bound: the first heads' streams
     private readonly ConcurrentQueue<SlotsSkipped> _gaps = new(); // bound: the topic's streams, and retention's passes
 
-    /// <summary>Writes the export, and returns the verdict that a verifier will give it.</summary>
+    /// <summary>Writes the export, and returns the facts by which a verifier will judge it.</summary>
     /// <exception cref="ExportGapException">Batches were deleted behind others that are written.</exception>
-    public async Task<ProofVerdict> RunAsync(SubscriptionOptions options, bool withHeads)
+    public async Task<ExportFacts> RunAsync(SubscriptionOptions options, bool withHeads)
     {
         HeadRound? heads = withHeads ? await host.TryGetHeadsAsync().ConfigureAwait(false) : null;
         foreach (CredibleStream stream in heads?.Streams.Where(one => heads.Committee.HasClosed(one.Header.Incarnation)) ?? [])
@@ -61,7 +61,7 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
         writer.WriteChain(chain);
         ExportCompleteness? proven = heads is null ? null : Write(heads, chain);
         writer.Complete();
-        return writer.FactsWith(chain, proven).Judge();
+        return writer.FactsWith(chain, proven);
     }
 
     /// <summary>Returns a round by which the file is complete, or null if it keeps lacking what the heads name.</summary>
@@ -82,7 +82,9 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
                 continue;
             }
 
-            if (round.Committee.Epoch == heads.Committee.Epoch)
+            // New first heads need another attempt, which reads what they name.
+            bool fits = round.Order == heads.Order && round.LatestMs - heads.EarliestMs <= HeadRound.SpanMaxMs;
+            if (round.Committee.Epoch == heads.Committee.Epoch && (fits || attempt == AttemptsMax - 1))
             {
                 _later.Add(round);
             }

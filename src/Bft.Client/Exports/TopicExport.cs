@@ -62,7 +62,8 @@ public sealed class TopicExport(BftClient client)
         Host host = new(this, name, writer, output, cancellationToken);
         ExportRun run = new(host, writer, name);
         SubscriptionOptions options = start with { UntilEnd = start.Until is null, OnSkipped = (gap => OnSkipped(name, gap)) + start.OnSkipped };
-        Verdict = await run.RunAsync(options, withHeads).ConfigureAwait(false);
+        ExportFacts facts = await run.RunAsync(options, withHeads).ConfigureAwait(false);
+        Verdict = facts.Judge(_client.Cluster);
         if (withHeads && Verdict.Reasons.Contains(PartialReason.NoHeads))
         {
             WhyNoHeads = host.Failure ?? "The witnesses' heads do not match the batches that they serve. Try again later.";

@@ -27,7 +27,11 @@ internal readonly record struct HeldStream(Sequence First, BatchStatement Last, 
 /// <summary>H2: the heads of at least n − f members of one committee, and what they prove together. It never changes.</summary>
 internal sealed class HeadRound
 {
-    private const long SkewMaxMs = 5000;
+    public const long SkewMaxMs = 5000;
+
+    /// <summary>The heads of a whole export are at most this much later than its time.</summary>
+    public const long SpanMaxMs = 60_000;
+
     private const int ExtraStreamsMax = 64;
 
     public HeadRound(Committee committee, IEnumerable<ListedHead> heads)
@@ -51,8 +55,12 @@ internal sealed class HeadRound
         Committee.Size.LowestCredible(Heads.Where(one => one.Head.PromisedSeconds > 0).Select(one => one.Head.PromisedCounter)),
         Credible(head => head.PromisedSeconds));
 
-    /// <summary>O12: what a quorum of the heads says about the topic's orders, or null. Two quorums cannot name different ones.</summary>
-    public Digest? Order => Heads.Select(one => one.Head.Order).FirstOrDefault(order => CountOf(order) >= Committee.Size.Quorum);
+    /// <summary>O12: what all the heads say about the topic's orders, or null if they differ.</summary>
+    public Digest? Order => CountOf(Heads[0].Head.Order) == Heads.Count ? Heads[0].Head.Order : null;
+
+    public long EarliestMs => Heads.Min(one => one.Head.TimeMs);
+
+    public long LatestMs => Heads.Max(one => one.Head.TimeMs);
 
     /// <summary>Whether a head is so far from the others that it weakens the round's times or order, or makes it much longer.</summary>
     public bool HasOutlier => Heads.Any(IsOutlier);
@@ -88,8 +96,7 @@ internal sealed class HeadRound
     public HeadRound Without(IEnumerable<ListedHead> unwanted)
     {
         ListedHead[] spared = [.. unwanted.Take(Heads.Count - Committee.Size.Responsive)];
-        HeadRound rest = spared is [] ? this : new HeadRound(Committee, Heads.Except(spared));
-        return rest.Order == Order ? rest : this;
+        return spared is [] ? this : new HeadRound(Committee, Heads.Except(spared));
     }
 
     private HashSet<BatchRef> CredibleTips() =>

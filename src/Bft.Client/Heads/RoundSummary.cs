@@ -1,3 +1,4 @@
+using Bft.Crypto;
 using Bft.Protocol.Model;
 
 namespace Bft.Client;
@@ -20,11 +21,15 @@ internal sealed class RoundSummary
 {
     private readonly Dictionary<StreamHeader, (Sequence Slot, uint Seconds)> _floors = []; // bound: the streams that correct witnesses have listed
     private readonly Dictionary<StreamId, Sequence> _confirmed = []; // bound: the file's streams
+    private readonly HashSet<Digest?> _orders = []; // bound: the rounds
 
     public ulong PurgedUpTo { get; private set; }
 
     /// <summary>The latest time of any of the heads.</summary>
     public long ShownAtMs { get; private set; }
+
+    /// <summary>O12: what all the heads say about the topic's orders, or null if they differ.</summary>
+    public Digest? Order => _orders.Count == 1 ? _orders.Single() : null;
 
     public static RoundSummary Of(IEnumerable<HeadRound> rounds, IEnumerable<HeldStream> file)
     {
@@ -41,7 +46,8 @@ internal sealed class RoundSummary
     public void Add(HeadRound round, IEnumerable<HeldStream> file)
     {
         PurgedUpTo = Math.Max(PurgedUpTo, round.PurgedUpTo);
-        ShownAtMs = Math.Max(ShownAtMs, round.Heads.Max(one => one.Head.TimeMs));
+        ShownAtMs = Math.Max(ShownAtMs, round.LatestMs);
+        _orders.Add(round.Order);
         Raise(_floors, round.Streams.Where(stream => !stream.Floor.IsFirst)
             .Select(stream => KeyValuePair.Create(stream.Header, (stream.Floor, stream.DeletedSeconds))));
         Raise(_confirmed, round.ConfirmedEndsOf(file));
@@ -51,6 +57,7 @@ internal sealed class RoundSummary
     {
         PurgedUpTo = Math.Max(PurgedUpTo, other.PurgedUpTo);
         ShownAtMs = Math.Max(ShownAtMs, other.ShownAtMs);
+        _orders.UnionWith(other._orders);
         Raise(_floors, other._floors);
         Raise(_confirmed, other._confirmed);
         return this;

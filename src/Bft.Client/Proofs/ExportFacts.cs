@@ -1,4 +1,5 @@
 using Bft.Configuration;
+using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
@@ -19,7 +20,7 @@ internal sealed record ExportFacts(
     /// <summary>O12: whether the heads say that the topic has never had another order than the file's, or than none.</summary>
     public bool IsOrderConfirmed =>
 #if PLANTED
-        (Crypto.Planted.Is("export-needs-no-order") && Order is null) ||
+        (Planted.Is("export-needs-no-order") && Order is null) ||
 #endif
         Heads?.Order == (Order?.Order.Id ?? SignedHead.NoOrder);
 
@@ -29,11 +30,20 @@ internal sealed record ExportFacts(
 
     private bool HasLost => IsRestored || Heads is { PurgedUpTo: > 0 } or { Deleted: [_, ..] };
 
+    private bool HasLateHeads =>
+#if PLANTED
+        !Planted.Is("old-heads-date-a-file") &&
+#endif
+        Heads?.Span.TotalMilliseconds > HeadRound.SpanMaxMs;
+
+    private bool LacksPositions => Heads is not null && Order is { FirstBatch: > 0 } or { MissingBatches: > 0 };
+
     private bool StartsLate => Streams.Any(stream => stream.First > FloorOf(stream.Header))
         || OutsideLinks.Any(link => link.Sequence >= FloorOf(link.Target) && !Chain.HasClosed(link.Target.Incarnation));
 
     /// <summary>Applies the table of docs/design/wire.md, which the TypeScript package follows row by row.</summary>
-    public ProofVerdict Judge()
+    /// <param name="cluster">It names the orderers. Without it they appear with their keys.</param>
+    public ProofVerdict Judge(ClusterFile? cluster = null)
     {
         (PartialReason Reason, bool Applies)[] table =
         [
@@ -41,27 +51,44 @@ internal sealed record ExportFacts(
             (PartialReason.LateStart, StartsLate),
             (PartialReason.Unconfirmed, Heads is { Unconfirmed: [_, ..] }),
             (PartialReason.Disputed, Heads is { Dissenters: [_, ..] }),
+            (PartialReason.TimesDiffer, HasLateHeads),
             (PartialReason.Retired, Heads is { IsRetired: true }),
             (PartialReason.Purged, Heads is { PurgedUpTo: > 0 }),
             (PartialReason.Deleted, Heads is { Deleted: [_, ..], AreDeletionsPromised: false }),
             (PartialReason.NoOrder, HasUnconfirmedOrder && Order is null && Topic != ClusterDirectory.Topic),
             (PartialReason.OtherOrders, HasUnconfirmedOrder && Order is not null),
-            (PartialReason.MissingPositions, Order is { MissingBatches: > 0 } && !HasLost),
+            (PartialReason.MissingPositions, LacksPositions && !HasLost),
             (PartialReason.FormerOrderers, Order is { RestsOnFormerOrderers: true }),
         ];
         PartialReason[] reasons = [.. table.Where(row => row.Applies).Select(row => row.Reason)];
         return reasons is []
-            ? new ProofVerdict(VerdictKind.Whole, DescribeWhole(Heads!)) { AsOf = Heads!.AsOf }
+            ? new ProofVerdict(VerdictKind.Whole, DescribeWhole(Heads!, cluster)) { AsOf = Heads!.AsOf }
             : new ProofVerdict(VerdictKind.Partial, DescribePartial(reasons)) { AsOf = Heads?.AsOf, Reasons = reasons };
     }
 
     private Sequence FloorOf(StreamHeader stream) => Heads?.Rounds.FloorOf(stream) ?? Sequence.Zero;
 
-    private string DescribeWhole(ExportCompleteness heads)
+    private string DescribeWhole(ExportCompleteness heads, ClusterFile? cluster)
     {
+        string latest = ProofWords.Time(heads.ExistedBy);
         string since = IsRestored ? " since the cluster's restore from backups," : "";
-        string apart = heads.Deleted is [] ? "" : $", apart from messages older than {ProofWords.Age(heads.Promise!.Age!.Value)}";
-        return $"The file is the whole topic {ProofWords.Name(Topic)}{since} as of {ProofWords.Time(heads.AsOf)}{apart}.";
+        string apart = heads.Deleted is [] ? ""
+            : $", apart from messages that were older than {ProofWords.Age(heads.Promise!.Age!.Value)} at {latest}";
+        string line = $"The file is the whole topic {ProofWords.Name(Topic)}{since} as of {ProofWords.Time(heads.AsOf)}{apart}.";
+        if (heads.Span.TotalMilliseconds > HeadRound.SkewMaxMs)
+        {
+            line += $" It may also have later messages, up to {latest}.";
+        }
+
+        // O10: a quorum of any charter can sign a second list, so the reader must know whose word this one is.
+        if (Order is not null)
+        {
+            IEnumerable<PublicKey> orderers = Order.Charters[^1];
+            IEnumerable<string> names = orderers.Select(key => cluster?.NameOf(key) is { } name ? ProofWords.Name(name) : key.ToString()[..16]);
+            line += $" Its order rests on {string.Join(", ", names)}.";
+        }
+
+        return line;
     }
 
     private string DescribePartial(PartialReason[] reasons)

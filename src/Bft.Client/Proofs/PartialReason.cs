@@ -21,6 +21,9 @@ public sealed class PartialReason
     /// <summary>A head names more batches than the file has, or a later purge.</summary>
     public static PartialReason Disputed { get; } = new("disputed", "a witness claims later messages or a later purge");
 
+    /// <summary>A head is more than a minute later than the file's time.</summary>
+    public static PartialReason TimesDiffer { get; } = new("times-differ", "its witnesses state times that are more than a minute apart");
+
     /// <summary>The heads are of an epoch that has ended.</summary>
     public static PartialReason Retired { get; } = new("retired", "it is older than the last change or restore of the witnesses");
 
@@ -30,15 +33,15 @@ public sealed class PartialReason
     /// <summary>Retention has deleted batches that the file lacks, and no promise explains that by their age.</summary>
     public static PartialReason Deleted { get; } = new("deleted", "retention has deleted messages");
 
-    /// <summary>The file has no order, and too few heads say that the topic has never had one.</summary>
+    /// <summary>The file has no order, and not all heads say that the topic has never had one.</summary>
     public static PartialReason NoOrder { get; } =
         new("no-order", "the topic may have an agreed order, which the sequence of these messages does not show");
 
-    /// <summary>Too few heads say that the topic has had no other order than the file's.</summary>
+    /// <summary>Not all heads say that the topic has had no other order than the file's.</summary>
     public static PartialReason OtherOrders { get; } = new("other-orders", "the topic may have had another order of the same messages");
 
-    /// <summary>The file lacks positions between its batches, and shows no deletion or restore.</summary>
-    public static PartialReason MissingPositions { get; } = new("missing-positions", "it lacks messages in the middle of its order");
+    /// <summary>The file lacks positions before its last batch, and shows no deletion or restore.</summary>
+    public static PartialReason MissingPositions { get; } = new("missing-positions", "it lacks messages that its order has");
 
     /// <summary>The file lacks a cut between those of former orderers and those of the last ones.</summary>
     public static PartialReason FormerOrderers { get; } = new("former-orderers", "only former orderers vouch for a part of its order");

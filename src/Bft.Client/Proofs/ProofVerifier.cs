@@ -90,7 +90,7 @@ public sealed class ProofVerifier
             return Invalid(ExportProblemKind.Unexpected, 0, foreign);
         }
 
-        ProofVerdict verdict = facts.Judge();
+        ProofVerdict verdict = facts.Judge(_owners);
         verdict.Export = reader;
         return verdict;
     }

@@ -8,9 +8,11 @@ namespace Bft.Client;
 public static class ProofWords
 {
     /// <summary>Quotes a topic's name. One that is not plain ASCII can look like another, so it is also spelled out.</summary>
-    public static string Name(Topic topic)
+    public static string Name(Topic topic) => Name(topic.Name);
+
+    internal static string Name(string name)
     {
-        string quoted = topic.Name.Replace(@"\", @"\\", StringComparison.Ordinal).Replace("\"", "\\\"", StringComparison.Ordinal);
+        string quoted = name.Replace(@"\", @"\\", StringComparison.Ordinal).Replace("\"", "\\\"", StringComparison.Ordinal);
         string spelled = string.Concat(quoted.Select(letter => letter is >= ' ' and <= '~' ? $"{letter}" : $@"\u{(int)letter:x4}"));
         return spelled == quoted ? $"\"{quoted}\"" : $"\"{PlainText.Escape(quoted)}\" (not plain ASCII: \"{spelled}\")";
     }

@@ -1,6 +1,7 @@
 import type { Range } from './certificate.js';
 import type { Chain } from './chain.js';
 import type { Witness } from './cluster.js';
+import type { Names } from './directory.js';
 import { BftError, check } from './errors.js';
 import type { Message } from './message.js';
 import type { Order } from './order.js';
@@ -41,6 +42,8 @@ export interface FileExpectations extends Expectations {
   topic?: string;
   /** The id of the order in which every batch must be. The default is no order, or any of the topic's owner. */
   order?: string;
+  /** From `readNames`. It names the orderers, and rules out orders that the owner has never published. */
+  directory?: Names;
 }
 
 /** A batch of a publisher that is not expected comes without its messages. */

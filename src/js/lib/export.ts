@@ -38,7 +38,7 @@ export interface Completeness {
   purgeCounter: bigint;
   /** Slots that retention has deleted and that the file lacks. */
   deleted: Slots[];
-  /** The purge and the deletions happened by this time, which can be much later than `asOf`. */
+  /** The purge and the deletions happened by this time. */
   deletedBy: Date;
   appendOnly: AppendOnly | undefined;
 }
@@ -76,7 +76,7 @@ export async function* readExport(
   try {
     const records = await RecordReader.open(cluster, cluster.chain, input);
     checkTopic(records.topic, options);
-    const audit = new Audit();
+    const audit = new Audit(key => cluster.nameOf(key) ?? options.directory?.keys.get(key)?.names.at(-1));
     let stranger: string | undefined;
     for (let record = await records.next(); record.kind !== 'end'; record = await records.next()) {
       if (record.kind === 'order') await audit.cuts.add(cluster, records.topic, record.reader, audit.batches);
@@ -90,7 +90,7 @@ export async function* readExport(
     const report = audit.finish(records.topic, records.chain);
     check(options.order === undefined || report.order, 'unexpected', 'The file proves no position in an order.');
     if (report.order && options.order === undefined && !audit.confirms(report.order)) {
-      checkOwner(cluster, records.topic, report.order);
+      checkOwner(cluster, records.topic, report.order, options.directory);
     }
     if (stranger) report.verdict = invalid(unexpectedPublisher(stranger));
     if (report.completeness) report.completeness.whole = report.verdict.kind === 'whole';
@@ -130,10 +130,12 @@ class Audit {
   private readonly omitted = new Set<string>();
   /** What each epoch's rounds show to be deleted. */
   private readonly deletionsIn = new Map<number, Deletions>();
-  private rounds = 0;
+  private readonly rounds: Pick<Round, 'epoch' | 'order'>[] = [];
   private closingRound: Round | undefined;
   readonly cuts = new Cuts();
   batches = 0;
+
+  constructor(private readonly nameOf: (key: string) => string | undefined) {}
 
   async add(record: VerifiedRecord): Promise<void> {
     if (record.kind === 'batch') {
@@ -158,7 +160,8 @@ class Audit {
   }
 
   private addRound(round: Round): void {
-    check(++this.rounds <= roundsMax, 'too-large', 'The export has more than eight rounds of heads.');
+    check(this.rounds.length < roundsMax, 'too-large', 'The export has more than eight rounds of heads.');
+    this.rounds.push({ epoch: round.epoch, order: round.order });
     for (const [stream, held] of this.streams) {
       const end = confirmedEnd(round, stream, held);
       held.confirmed ??= new Map();
@@ -207,7 +210,7 @@ class Audit {
   finish(topic: string, chain: Chain): ExportReport {
     check(this.listed.size === this.streams.size, 'gap', "The export's table of contents lacks a stream.");
     const round = this.closingRound;
-    check(this.rounds === 0 || round, 'incomplete', 'The export does not end with a complete round.');
+    check(this.rounds.length === 0 || round, 'incomplete', 'The export does not end with a complete round.');
     const streams = [...this.streams].map(([stream, { publisher, incarnation, first, next, messages, signed }]) =>
       ({ stream, publisher, counter: incarnation.counter, first, last: next - 1n, messages, signed: signed === true }));
     const details = {
@@ -228,7 +231,9 @@ class Audit {
 
   /** O12: whether the heads say that the topic has never had another order than this one, or than none. */
   confirms(order: ExportedOrder | undefined): boolean {
-    return this.closingRound?.order === (order?.id ?? noOrder);
+    const last = this.closingRound;
+    return last !== undefined
+      && this.rounds.every(round => round.epoch < last.epoch || round.order === (order?.id ?? noOrder));
   }
 
   private judge(chain: Chain, { topic, completeness: heads, order, outsideLinks }: Omit<ExportReport, 'verdict'>) {
@@ -243,8 +248,10 @@ class Audit {
       !deletions.has(link.stream, link.incarnation.counter, link.sequence)
       && !chain.isClosed(link.incarnation.counter));
     const hasUnconfirmedOrder = heads && this.batches > 0 && !this.confirms(order);
+    const lacksPositions = heads && order && (order.firstBatch > 0 || order.missingBatches > 0);
     return judge({
-      source: 'file', topic, asOf: heads?.asOf, isRestored, deletedAfter,
+      source: 'file', topic, asOf: heads?.asOf, existedBy: heads?.existedBy, isRestored, deletedAfter,
+      orderers: order?.orderers.map(key => ({ key, name: this.nameOf(key) })),
       applies: {
         'no-heads': !heads,
         'late-start': startsLate || linksOut,
@@ -255,7 +262,7 @@ class Audit {
         'deleted': deleted.length > 0 && deletedAfter === undefined,
         'no-order': hasUnconfirmedOrder && !order && topic !== directoryTopic,
         'other-orders': hasUnconfirmedOrder && order !== undefined,
-        'missing-positions': order && order.missingBatches > 0 && !isRestored && !isPurged && deleted.length === 0,
+        'missing-positions': lacksPositions && !isRestored && !isPurged && deleted.length === 0,
         'former-orderers': this.cuts.restsOnFormerOrderers,
       },
     });

@@ -181,6 +181,7 @@ export class Feed {
     const deletedAfter = ageThatAllows(chain, round, deletions, deleted);
     return judge({
       source: 'feed', topic, asOf, deletedAfter, isRestored: chain.restores.length > 0,
+      existedBy: new Date(deletions.shownAt),
       applies: {
         disputed, purged: deletions.purgeCounter > 0n, deleted: deleted.length > 0 && deletedAfter === undefined,
         'no-order': this.cursor.streams.size > 0 && round.order !== noOrder,

@@ -2,6 +2,7 @@
 // signed by the orderers before it, and the last of them sign the cut that gives the batch its position.
 import { concat, fromHex, tag } from './bytes.js';
 import type { Cluster } from './cluster.js';
+import type { Names } from './directory.js';
 import { isSigned } from './ed25519.js';
 import { BftError, check } from './errors.js';
 import { digestOf } from './merkle.js';
@@ -44,7 +45,7 @@ function readList<T>(reader: Reader, count: number, min: number, max: number, re
   return Array.from({ length: count }, read);
 }
 
-function readCharter(reader: Reader): string[] {
+export function readCharter(reader: Reader): string[] {
   reader.sequence(); // the serial number
   const keys = readList(reader, reader.u8(), 1, orderersMax, () => reader.id());
   reader.require(new Set(keys).size === keys.length, 'it names an orderer twice');
@@ -170,7 +171,14 @@ export function orderCheck(option: string | undefined): (order?: Order) => void 
 }
 
 /** O10: anybody can sign a genesis, so its admin must be one of the topic's owner, unless somebody else vouches. */
-export function checkOwner(cluster: Cluster, topic: string, order: Order): void {
+export function checkOwner(cluster: Cluster, topic: string, order: Order, directory?: Names): void {
+  // The directory's own word wins over an admin's signature, because the owner can sign any number of orders.
+  const begun = directory?.orders.get(topic);
+  if (begun) {
+    check(begun.includes(order.id), 'unexpected',
+      `The file has positions in the order ${order.id}, which the directory has never named.`);
+    return;
+  }
   check(cluster.adminsOf(topic).includes(order.admin), 'unexpected',
     `The file has positions in the order ${order.id}, which no admin of the topic's owner in cluster.yaml has `
     + 'begun. If you know that id from `bft order status`, pass it as the expected order.');

@@ -68,7 +68,9 @@ export async function* readReceipts(
       checkTopic(receipt.topic, options);
       if (!isExpected(receipt.publisher)) throw unexpectedPublisher(receipt.publisher);
       checkOrder(receipt.order);
-      if (receipt.order && options.order === undefined) checkOwner(cluster, receipt.topic, receipt.order);
+      if (receipt.order && options.order === undefined) {
+        checkOwner(cluster, receipt.topic, receipt.order, options.directory);
+      }
       seen.add(receipt);
       chain = read.chain;
       yield receipt;

@@ -33,7 +33,7 @@ export interface Round {
   latest: number;
   purgeCounter: bigint;
   promised: Promised | undefined;
-  /** What a quorum of the heads says about the topic's orders (O12). */
+  /** What all the heads say about the topic's orders, unless they differ (O12). */
   order: string | undefined;
   streams: Map<string, ListedStream>;
 }
@@ -111,7 +111,7 @@ export class RoundReader {
   finish(chain: Chain, content: Uint8Array): Round {
     const { heads, streams } = this;
     check(content.length === 1 && content[0]! <= 1, 'malformed', 'The end of a round of heads is malformed.');
-    const { epoch, faults, keys, quorum } = chain.committee(heads[0]?.epoch ?? 0);
+    const { epoch, faults, keys } = chain.committee(heads[0]?.epoch ?? 0);
     check(heads.length >= keys.size - faults, 'incomplete', 'A round has the heads of too few witnesses.');
     for (const listed of streams.values()) {
       const { entries, counter } = listed;
@@ -133,7 +133,7 @@ export class RoundReader {
       latest: Math.max(...heads.map(head => head.time)),
       purgeCounter: credible(heads.map(head => head.purgeCounter), faults),
       promised: promiseOf(heads, faults),
-      order: heads.find(({ order }) => heads.filter(head => head.order === order).length >= quorum)?.order,
+      order: heads.every(({ order }) => order === heads[0]!.order) ? heads[0]!.order : undefined,
     };
   }
 }

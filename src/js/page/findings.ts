@@ -72,7 +72,8 @@ export class Findings {
   ): Promise<Findings> {
     const findings = new Findings(cluster, names, expected, onProgress);
     const verdict = await verify(cluster, file, {
-      ...expected, onBatch: batch => findings.addBatch(batch), onReceipt: receipt => findings.addReceipt(receipt),
+      ...expected, directory: names,
+      onBatch: batch => findings.addBatch(batch), onReceipt: receipt => findings.addReceipt(receipt),
     });
     findings.verdict = verdict;
     if (verdict.report) findings.describeExport(verdict.report);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createReadStream } from 'node:fs';
 import { test } from 'node:test';
-import { Cluster, readExport, readNames, textOf } from 'bft-verifier';
+import { Cluster, readExport, readNames, textOf, verify as verdictOn } from 'bft-verifier';
 import { fixtureRoot, fixtures, readText } from './support/files.js';
 import { program, run } from './support/program.js';
 import { collect, verify } from './support/read.js';
@@ -40,7 +40,8 @@ test('D4: the directory of a release gives the names that bft verify shows', asy
   const of = name => all.find(fixture => fixture.name === `f67510c2/promises/${name}`);
   const { folder, path, bytes } = of('directory.export');
   const cluster = await Cluster.parse(readText(folder, 'cluster.yaml'));
-  const { keys } = await readNames(cluster, bytes);
+  const directory = await readNames(cluster, bytes);
+  const { keys } = directory;
   const { stdout } = await run(program(),
     ['verify', of('bids.export').path, '--cluster', folder, '--directory', path, '--json', '--allow-partial']);
   const named = JSON.parse(stdout).streams.filter(stream => !cluster.nameOf(stream.publisher));
@@ -48,6 +49,10 @@ test('D4: the directory of a release gives the names that bft verify shows', asy
   for (const { publisher, names, keyRetired } of named) {
     assert.deepEqual(keys.get(publisher), { names, retired: keyRetired });
   }
+  const { report } = await verdictOn(cluster, of('bids.export').bytes, { directory });
+  assert.deepEqual(directory.orders.get('acme/bids'), [report.order.id]);
+  directory.orders.set('acme/bids', ['0'.repeat(64)]);
+  assert.match((await verdictOn(cluster, of('bids.export').bytes, { directory })).summary, /has never named/);
   const withoutAdmins = readText(folder, 'cluster.yaml').replace('organisations:', 'skipped:');
   assert.equal((await readNames(await Cluster.parse(withoutAdmins), bytes)).keys.size, 0);
   await assert.rejects(readNames(cluster, of('ledger.export').bytes), { code: 'unexpected' });

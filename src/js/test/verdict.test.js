@@ -7,7 +7,7 @@ import { newFile } from './support/files.js';
 import { exportOf, Order, ownedYaml } from './support/orders.js';
 import { program, run } from './support/program.js';
 import { first, linked, other } from './support/relay.js';
-import { cat, chain, keyOf, receipt, u32, Writer, zeros } from './support/signer.js';
+import { cat, chain, keyOf, receipt, u32, u64, Writer, zeros } from './support/signer.js';
 
 const cluster = await Cluster.parse(ownedYaml);
 const [a, b, c] = first.batches;
@@ -44,6 +44,16 @@ function rewritten({ forgesHandover }) {
   return exportOf([swapped, e, a, last, b, c], all);
 }
 
+const confirmedAt = later =>
+  new Writer().batches([a, b, c]).round(head({}, { time: later }), false).round(head({ end: 1 })).finish();
+
+function earlyContents() {
+  const contents = cat(first.id, u64(0), u64(0));
+  const whole = new Writer().batches([a]).record(3, contents).batches([b, c]).round(head()).finish();
+  // The last two records are the true contents and the end.
+  return cat(whole.subarray(0, -5 - contents.length - 5), whole.subarray(-5));
+}
+
 const several = Buffer.alloc(32, 255);
 const stating = (...orders) => orders.map(order => head({}, { order }));
 const placed = (heads, order = new Order()) => exportOf([order.cut([a, b, c]), a, b, c], heads);
@@ -60,6 +70,9 @@ const cases = {
   'a batch that one head names': ['unconfirmed', file([a, b, c], [head({ end: 2 }), head({ end: 2 }), head()])],
   'a batch that a later round names': ['whole',
     new Writer().batches([a, b, c]).round(head({}, { time: time + 9 }), false).round(head({ end: 1 })).finish()],
+  'a round that is a minute later': ['whole', confirmedAt(time + 60_000)],
+  'a round that is later still': ['times-differ', confirmedAt(time + 60_001)],
+  'one head with an early clock': ['times-differ', file([a, b, c], [head(), head({}, { time: 1 }), head()])],
   'a batch that only retired keys confirm': ['unconfirmed', after({ epoch: 1 }).batches([a, b, c], { epoch: 1 })
     .round(head(), false).round(head({ end: 1 }, { epoch: 1 })).finish()],
   'a head that names more': ['disputed', file([a, b], [head({ end: 2 }), head({ end: 2 }), head()])],
@@ -82,7 +95,9 @@ const cases = {
   'a deletion despite a promise for ever': ['deleted', trimmed(trimming(40, { age: -1 }))],
   'no order, in a topic that has one': ['no-order', file([a, b, c], stating(ours, ours, ours))],
   'no order, and one head that names one': ['no-order', file([a, b, c], stating(zeros, zeros, ours))],
-  'no order, and a quorum that agrees': ['whole', file([a, b, c], stating(zeros, ours, zeros, zeros))],
+  'no order, and a fourth head that names one': ['no-order', file([a, b, c], stating(zeros, ours, zeros, zeros))],
+  'no order, and old heads behind those that name one': ['no-order',
+    new Writer().batches([a, b, c]).round(stating(ours, ours, ours), false).round({ time }).finish()],
   'heads of the first version': ['no-order', file([a, b, c], head({}, { version: 1 }))],
   'an order and heads of the first version': ['other-orders', placed(head({}, { version: 1 }))],
   'an order that the heads do not know': ['other-orders', placed(stating(zeros, zeros, zeros))],
@@ -92,6 +107,9 @@ const cases = {
     placed(stating(formers, formers, formers), new Order({ admin: 'former' }))],
   "a stranger's order": ['invalid', placed(stating(ours, ours, formers), new Order({ admin: 'former' }))],
   'a position that it lacks': ['missing-positions', exportOf([new Order().cut([a, e, b, c]), a, b, c], head())],
+  'a first position that it lacks': ['missing-positions', exportOf([new Order().cut([e, a, b, c]), a, b, c], head())],
+  "a stranger's order and no batch": ['whole', exportOf([new Order({ admin: 'former' }).cut([a])], { time })],
+  'a table of contents before the last batch': ['invalid', earlyContents()],
   'all cuts across a handover': ['whole', handover({ withEmptyCut: true })],
   'a missing cut after a handover': ['former-orderers', handover({ withEmptyCut: false })],
   'positions that former orderers have rewritten': ['invalid', rewritten({ forgesHandover: false })],
@@ -121,12 +139,18 @@ test('H4: both verifiers give these files the same verdict and the same first li
 
 test('the first line says which topic it is, as of when, and what may be missing', async () => {
   const line = async name => (await verify(cluster, cases[name][1])).summary;
-  const asOf = 'as of 2027-01-02 00:00:00.000 UTC';
+  const now = '2027-01-02 00:00:00.000 UTC';
+  const asOf = `as of ${now}`;
   assert.equal(await line('all that the heads name'), `The file is the whole topic "news" ${asOf}.`);
   assert.equal(await line('heads from after a restore'),
     `The file is the whole topic "news" since the cluster's restore from backups, ${asOf}.`);
   assert.equal(await line('a deletion that the promise allows'),
-    `The file is the whole topic "news" ${asOf}, apart from messages older than 30 days.`);
+    `The file is the whole topic "news" ${asOf}, apart from messages that were older than 30 days at ${now}.`);
+  assert.equal(await line('a round that is a minute later'),
+    `The file is the whole topic "news" ${asOf}. It may also have later messages, up to 2027-01-02 00:01:00.000 UTC.`);
+  const successors = [...'tuvw'].map(name => keyOf(name).hex.slice(0, 16)).join(', ');
+  assert.equal(await line('all cuts across a handover'),
+    `The file is the whole topic "news" ${asOf}. Its order rests on ${successors}.`);
   assert.equal(await line('a purge'),
     `The file is a partial export of the topic "news" ${asOf}: the owner has purged messages.`);
   assert.match(await line('a receipt'), /^Valid receipt for 1 message in the topic "news". Without a timestamp/);
