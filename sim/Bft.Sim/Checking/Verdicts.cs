@@ -10,12 +10,14 @@ namespace Bft.Sim;
 /// It reads no file and counts no heads. It compares what a verdict says with what the correct witnesses stored and applied,
 /// and when. A file with heads has all that was stored by the stated time, apart from the stated purge and deletions, and its
 /// batches existed by the other stated time. Its positions are those of the order. A whole file lacks only what is older than
-/// the stated age, and has its topic's only order. <see cref="Proofs"/> then holds the witnesses to a stated promise.
+/// the stated age, has nothing from a minute after its time, and has its topic's only order.
+/// <see cref="Proofs"/> then holds the witnesses to a stated promise.
 /// </remarks>
 internal sealed class Verdicts : Checker
 {
     private const long Millisecond = 1_000_000;
     private const int EraBits = 44;
+    private const long MinuteMs = 60_000;
 
     private readonly Dictionary<(StreamId Stream, int Witness), List<(long At, ulong End)>> _ends = [];
     private readonly Dictionary<(int Witness, int Era, Digest Order), long> _ordersApplied = [];
@@ -82,7 +84,7 @@ internal sealed class Verdicts : Checker
 
         foreach (ClaimedBatch one in file.Batches.Where(one => file.IsWhole || !heads.Unconfirmed.Contains(one.Batch.Stream)))
         {
-            CheckExisted(file.Text, one.Batch, heads.ExistedByMs);
+            CheckExisted(file.Text, one.Batch, file.IsWhole ? Math.Min(heads.ExistedByMs, heads.AsOfMs + MinuteMs) : heads.ExistedByMs);
         }
 
         Require(EarliestOf(heads.AsOfMs) <= Facts.Now, file.Text, "That time is still to come (H2).");
@@ -179,16 +181,23 @@ internal sealed class Verdicts : Checker
     {
         Digest[] known = [.. Orders.Where(record => record.Name == file.Topic.Name && Facts.Changes.IsCertified(record.Slot))
             .Select(record => record.OrderId)];
-        foreach (Digest order in known.Where(order => order != file.Order?.Id && IsInForce(order, heads)))
+        // Its newest batch dates the file too, whatever time it states.
+        long time = file.Batches.Select(one => History.Find(one.Batch.Stream)?.CertifiedAt.ElementAtOrDefault((int)one.Batch.Sequence.Value) ?? 0)
+            .Append(EarliestOf(heads.AsOfMs)).Max();
+        foreach (Digest order in known.Where(order => order != file.Order?.Id && IsInForce(order, heads, time)))
         {
             Require(file.Batches is [], file.Text, $"It is not in the topic's order {order} (O12).");
         }
 
         Require(file.Order is null || known.Contains(file.Order.Id), file.Text, "The topic has never had its order (O12).");
+        if (file.Order is not null && heads.Deleted is [] && Facts.EraOf(heads.Epoch) == 0)
+        {
+            Require(file.Batches[^1].Position == file.Batches.Count - 1, file.Text, "It lacks a position of its order (O10).");
+        }
     }
 
-    private bool IsInForce(Digest order, HeadsClaim heads) => CommitteesOf(heads).Any(members => members.All(member =>
-        _ordersApplied.GetValueOrDefault((member, Facts.EraOf(heads.Epoch), order), long.MaxValue) < EarliestOf(heads.AsOfMs)));
+    private bool IsInForce(Digest order, HeadsClaim heads, long time) => CommitteesOf(heads).Any(members => members.All(member =>
+        _ordersApplied.GetValueOrDefault((member, Facts.EraOf(heads.Epoch), order), long.MaxValue) < time));
 
     /// <summary>A faulty quorum of orderers is outside the model, so the verdict names those that have signed last.</summary>
     private void CheckPositions(string text, IEnumerable<ClaimedBatch> batches, OrderClaim? order)
