@@ -18,7 +18,7 @@ public sealed class StreamLog : IOfStream
 {
     private volatile CandidateTable _candidates = CandidateTable.None;
     private Queue<(VerifiedCertificate Certificate, StoredCertificate Stored, JumpRecord? Jump)>? _recorded; // bound: one group commit, or two; null when empty
-    private readonly int _statementLength;
+    private readonly ushort _statementLength; // An int would cost each stream 8 bytes more.
     private readonly BatchStore _store;
     private volatile StreamIndex _index = new(Sequence.Zero);
     private volatile StreamTip? _tip;
@@ -31,7 +31,7 @@ public sealed class StreamLog : IOfStream
     {
         Header = header;
         _store = store;
-        _statementLength = StatementLengthIn(header.Topic);
+        _statementLength = (ushort)StatementLengthIn(header.Topic);
     }
 
     public StreamHeader Header { get; }
