@@ -75,7 +75,7 @@ function mapping(value: unknown, what: string): Map<string, unknown> {
 }
 
 function items(value: unknown, what: string): unknown[] {
-  const list = value || []; // A key without a value has the empty text.
+  const list = value ?? [];
   expect(Array.isArray(list), `${what} must be a list`);
   return list;
 }
@@ -119,7 +119,7 @@ function size(value: unknown, what: string): number {
 }
 
 function readLimits(section: unknown): Limits {
-  const map = mapping(section || {}, 'limits');
+  const map = mapping(section ?? {}, 'limits');
   const take = (name: string, parse: typeof size, standard: number, min: number, max: number) => {
     const value = map.has(name.toLowerCase()) ? parse(map.get(name.toLowerCase()), name) : standard;
     expect(value >= min && value <= max, `${name} must be from ${min} to ${max}`);

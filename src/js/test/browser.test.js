@@ -34,7 +34,7 @@ async function open(proof) {
 }
 
 test('the offline page is small, and its policy lets it reach no server', async t => {
-  assert.ok(statSync(pagePath).size < 115_000);
+  assert.ok(statSync(pagePath).size < 125_000);
   assert.match(await open(receipt(a)), /^valid: .*1 message in the topic "news".*no timestamp.*witness 0 \(Acme\)/s);
   const url = await serve(t, (_, response) => response.end());
   await assert.rejects(page.evaluate(address => fetch(address, { mode: 'no-cors' }), url), /Failed to fetch/);

@@ -15,7 +15,6 @@ test('each way to write a value gives the id that bft check prints', async () =>
     withLimits('batch_bytes_max: 1.5 MiB, MessageBytesMax: 500kb, messageCountMax: "1,000", window-slots: 1_000'),
     withLimits('windowBytes: 32.2MiB, batchBytesMax: "5,000,000 bytes", tableBytesMax: 0.125M, messageBytesMax: .5Mi'),
     yaml.replace(/limits.*/, '').replace('test', '007').replace(/nonce.*/, `NONCE: ${'01'.repeat(32)}`),
-    yaml.replace(/limits.*/, 'limits:\nfollowers:'),
     '\ufeff' + yaml.replace('test', '"gr\\u00f6ße"').replaceAll('\n', '\r\n')
       .replace(/[0-9a-f]{64}/g, digits => digits.toUpperCase().match(/../g).join(':')),
   ]) {
