@@ -163,7 +163,7 @@ export class Feed {
     this.unconfirmed = this.findUnconfirmed(round);
     this.lost = this.findLost(round);
     // A witness may only lag, so a later round can still confirm the stream.
-    if (this.unconfirmed || this.lost) return;
+    if (this.unconfirmed || this.lost || this.isAheadOf(round)) return;
     for (const [stream, { floor }] of deletions.floors) yield* this.skipTo(stream, floor);
     const { epoch, witnesses } = round;
     const counters = Array.from(cursor.streams.values(), held => held.counter);
@@ -187,6 +187,13 @@ export class Feed {
         'no-order': this.cursor.streams.size > 0 && round.order !== noOrder,
       },
     });
+  }
+
+  /** A relay could release a new batch with new heads, leave out another, and then call older heads complete. */
+  private isAheadOf(round: Round): boolean {
+    return this.cursor.streams.entries().some(([stream, { counter, next, digest }]) =>
+      digest !== undefined && !this.cursor.chain.isClosed(counter)
+      && next > max(round.streams.get(stream)?.namedEnd ?? 0n, this.deletions.floor(stream)));
   }
 
   /** The slots below the reader's position that the round lacks and that are not deleted. */

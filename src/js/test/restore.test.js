@@ -167,9 +167,9 @@ test('a loss in an open stream takes two rounds 10 s apart, and then nothing is 
   const start = Date.now() - 10_000;
   const at = (ms, end) => upTo(end, { time: start + ms });
   await expectSteps(t, [
-    [w => w.named([a]).round(at(0, 0)), 'a, complete'],
-    [w => w.named([b]).round(at(10_000, 1)), 'b, complete'],
-    [w => w.named([c]).round(at(19_999, 1)), 'c, complete'],
+    [w => w.named([a]).round(at(0, 0)), 'a'],
+    [w => w.named([b]).round(at(10_000, 1)), 'b'],
+    [w => w.named([c]).round(at(19_999, 1)), 'c'],
     [w => w.round(at(20_000, 1)), 'lost 1-1, lost'],
     [w => w.round(at(21_000, 1)), 'lost'],
     [w => w.round(at(30_000, 1)), 'lost 2-2, lost'],

@@ -42,6 +42,13 @@ describe('a subscription', { concurrency: true, timeout: 300_000 }, () => {
     });
   }
 
+  test('takes no round for complete that is older than a batch which it has delivered', async t => {
+    const hiding = (w, { response }) => response.end(
+      w.round({ entries: [first.entry(), other.entry()] }, false).batches(other.batches).round({}).take());
+    const events = await collect(await follow(t, [hiding]), isEither);
+    assert.deepEqual(words(events), ['e', 'relay']);
+  });
+
   test('still times out after a garbage collection', async t => {
     setFlagsFromString('--expose-gc');
     const events = await collect(await follow(t, [faults.stops[1]], { timeoutMs }), event => {
@@ -138,15 +145,16 @@ describe('a subscription', { concurrency: true, timeout: 300_000 }, () => {
   test("is complete once a retired committee's stream is confirmed, deleted or continued", async t => {
     const head = entry => ({ epoch: 1, entries: [first.entry(entry)] });
     const [a, b, c] = first.batches;
-    for (const [rest, expected] of [
-      [w => w.round(head({ end: 2 })), []],
-      [w => w.round(head({ floor: 3 })), ['deleted']],
-      [w => w.batches([c], { epoch: 1 }).round(head()), ['c']],
+    for (const [more, last, expected] of [
+      [[], head({ end: 2 }), []],
+      [[], head({ floor: 3 }), ['deleted']],
+      [[c], head(), ['c']],
     ]) {
-      const script = w => rest(w.round(head(), false).batches([a, b]).round(head({ end: 1 })));
+      const script = w => w.round(head(), false).batches([a, b]).round(head({ end: 1 }))
+        .batches(more, { epoch: 1 }).round(last);
       const subscription = await follow(t, [ending(script)]);
       assert.deepEqual(words(await collect(subscription, isProblem)), ['a', 'b', ...expected, 'complete', 'relay']);
-      const resumed = await follow(t, [ending(w => w.round(head({ end: 2 })))], { cursor: subscription.cursor() });
+      const resumed = await follow(t, [ending(w => w.round(last))], { cursor: subscription.cursor() });
       assert.deepEqual(words(await collect(resumed, isEither)), ['complete']);
     }
   });
