@@ -129,7 +129,9 @@ internal static class ExportCommand
     /// <summary>An export that has not asked for the order does not wait for a stalled one.</summary>
     private static async Task<bool> HasWorkingOrderAsync(Session session, Connection connection, Topic topic)
     {
-        if (!connection.MayHold(cluster => cluster.OrderOf(topic) is not null) || connection.Cluster.OrderOf(topic) is null)
+        // The saved copy of the directory may still name an order that has ended.
+        if (!connection.MayHold(cluster => cluster.OrderOf(topic) is not null) || connection.Cluster.OrderOf(topic) is null
+            || (await connection.Client.Directory.RefreshAsync(session.Interrupted)).OrderOf(topic) is null)
         {
             if (connection.Cluster.Directory.Promises.OrderOf(topic.Name) is not null)
             {

@@ -58,6 +58,22 @@ public sealed class OrderCommandTests(RunningCluster running) : IClassFixture<Ru
 
     [Fact]
     [Trait("Category", "CI")]
+    public async Task The_first_export_after_the_end_of_an_order_succeeds_without_it()
+    {
+        await Cluster.OkAsync("client", "add", "scribe");
+        await Cluster.OkAsync("client", "add", "viewer");
+        await Cluster.OkAsync("topic", "add", "ended", "--publish", "viewer", "--read", "viewer", "--orderers", "scribe", "--append-only");
+        await Cluster.OkAsync("publish", "ended", "bid", "--identity", "viewer");
+        await Cluster.OkAsync("topic", "edit", "ended", "--orderers", "none", "--yes");
+
+        BftResult export = await Cluster.OkAsync("export", "ended", "--identity", "viewer", "--out", Cluster["ended.bft"]);
+
+        Assert.Contains("no longer in the directory", export.Error, StringComparison.Ordinal);
+        Assert.Equal(11, (await Cluster.RunAsync("verify", Cluster["ended.bft"])).ExitCode);
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
     public async Task A_file_retires_an_orderer_or_changes_an_order_only_on_request()
     {
         await Cluster.OkAsync("client", "add", "voter");
