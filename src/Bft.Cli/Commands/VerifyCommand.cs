@@ -162,7 +162,11 @@ internal static class VerifyCommand
         {
             PublicKey[] keys = PublicKey.TryParse(name, out PublicKey key) ? [key] : authors.KeysOf(name);
             CommandException.ThrowIf(keys is [], $"--publisher: no key has the name '{name}'. Give its key, or add --directory.");
-            all.UnionWith(keys);
+
+            // An admin can give a name to a key of its own, and that looks like a rotation.
+            CommandException.ThrowIf(
+                keys.Length > 1, $"--publisher: the name '{name}' has had several keys. Give those that you trust: {string.Join(", ", keys)}.");
+            all.Add(keys[0]);
         }
 
         return all;

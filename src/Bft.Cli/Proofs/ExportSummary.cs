@@ -91,6 +91,11 @@ internal sealed class ExportSummary(Session session, ClusterFile cluster, ShownP
             say($"  Each stream has no gap between these batches, and is certified by {quorum}.");
         }
 
+        if (spans.Length > 1 && reader.Order is null)
+        {
+            say("  Different streams have no proven order, unless one continues the other.");
+        }
+
         if (spans.Count(span => !span.IsSignedByPublisher) is > 0 and int unsigned)
         {
             say($"  The file lacks the publisher's signature of {unsigned:N0} of these streams, so only the witnesses say who wrote them.");

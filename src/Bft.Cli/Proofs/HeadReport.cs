@@ -58,7 +58,12 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
 
         foreach (SlotsSkipped gap in heads.Deleted.Take(RangesShown))
         {
-            yield return $"Retention has deleted batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream.ToString()[..8]}.";
+            string batches = $"batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream.ToString()[..8]}";
+
+            // B4: heads give the end of a hole as the floor.
+            yield return heads.IsRestored
+                ? $"The file lacks {batches}, because retention or the restore has deleted some or all of them."
+                : $"Retention has deleted {batches}.";
         }
 
         if (heads.Deleted.Count > RangesShown)

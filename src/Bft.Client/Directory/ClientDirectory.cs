@@ -29,7 +29,7 @@ public sealed class ClientDirectory
     private DirectoryFollower Follower => _client.Committees.Directory!;
 
     /// <summary>
-    /// Verifies an export of <see cref="ClusterDirectory.Topic"/> offline, and returns the settings with its records.
+    /// Verifies an export of <see cref="ClusterDirectory.Topic"/> offline, and returns the settings with its records and committees.
     /// </summary>
     /// <remarks>It proves that the admins in cluster.yaml have signed these records, and not that there are no others.</remarks>
     /// <exception cref="DirectoryException">The file is no valid export of the directory.</exception>
@@ -50,7 +50,7 @@ public sealed class ClientDirectory
 
         ClusterDirectory directory = state.Evaluate();
         directory.CompleteAsOf = reader.Facts.Judge() is { Kind: VerdictKind.Whole } whole ? whole.AsOf : null;
-        return cluster.With(directory);
+        return cluster.With(reader.Committee).With(directory);
     }
 
     /// <summary>Reads all changes that were complete before this call, and returns the client's settings with them.</summary>

@@ -42,7 +42,7 @@ export interface FileExpectations extends Expectations {
   topic?: string;
   /** The id of the order in which every batch must be. The default is no order, or any of the topic's owner. */
   order?: string;
-  /** From `readNames`. It names the orderers, and rules out orders that the owner has never published. */
+  /** From `readNames`. It names orderers, and shows later committees and the orders that owners have published. */
   directory?: Names;
 }
 

@@ -1,10 +1,11 @@
 // The names that an export of the directory gives to keys (D4), and its orders (O12). This package uses nothing else.
 import type { Batch } from './batch.js';
 import { concat, fromHex, tag, topicBytes } from './bytes.js';
+import type { Chain } from './chain.js';
 import { type Cluster, directoryTopic } from './cluster.js';
 import { isSigned } from './ed25519.js';
 import { BftError, check } from './errors.js';
-import { readExport } from './export.js';
+import { type ExportReport, readExport } from './export.js';
 import type { Source } from './input.js';
 import { digestOf } from './merkle.js';
 import { readCharter } from './order.js';
@@ -23,6 +24,8 @@ export interface Names {
   keys: Map<string, { names: string[]; retired: boolean }>;
   /** For each topic, the ids of the orders that such an admin of its owner has begun. */
   orders: Map<string, string[]>;
+  /** The committees that its export shows. */
+  chain: Chain;
 }
 
 interface Claim {
@@ -43,11 +46,11 @@ type Change = NonNullable<ReturnType<typeof readChange>>;
 export async function readNames(cluster: Cluster, source: Source): Promise<Names> {
   const keys: Names['keys'] = new Map();
   const orders: Names['orders'] = new Map();
-  let asOf: Date | undefined;
+  let report: ExportReport | undefined;
   for await (const event of readExport(cluster, source, { topic: directoryTopic })) {
     if (event.kind === 'end') {
       check(event.report.verdict.kind === 'whole', 'incomplete', event.report.verdict.summary);
-      asOf = event.report.verdict.asOf;
+      report = event.report;
     }
     if (event.kind !== 'batch') continue;
     const change = await provenChange(cluster, event.batch);
@@ -63,7 +66,7 @@ export async function readNames(cluster: Cluster, source: Source): Promise<Names
       keys.set(key, known);
     }
   }
-  return { asOf: asOf!, keys, orders };
+  return { asOf: report!.verdict.asOf!, keys, orders, chain: report!.chain };
 }
 
 /** D2: a change needs the signature of a present admin of its organisation. */

@@ -52,6 +52,8 @@ export interface ExportReport {
   /** The epochs of the certificates, and the latest that the file or committee.bft knows. */
   epochs: number[];
   latestEpoch: number;
+  /** The committees up to that epoch. */
+  chain: Chain;
   /** The epochs in which the cluster was restored from backups. Messages from before them may be missing. */
   restores: number[];
   /** Unless a stream is `signed` by its publisher, only the witnesses say who wrote it. */
@@ -74,7 +76,7 @@ export async function* readExport(
   const checkOrder = orderCheck(options.order);
   const input = new Input(source);
   try {
-    const records = await RecordReader.open(cluster, cluster.chain, input);
+    const records = await RecordReader.open(cluster, options.directory?.chain ?? cluster.chain, input);
     checkTopic(records.topic, options);
     const audit = new Audit(key => cluster.nameOf(key) ?? options.directory?.keys.get(key)?.names.at(-1));
     let stranger: string | undefined;
@@ -214,7 +216,7 @@ class Audit {
     const streams = [...this.streams].map(([stream, { publisher, incarnation, first, next, messages, signed }]) =>
       ({ stream, publisher, counter: incarnation.counter, first, last: next - 1n, messages, signed: signed === true }));
     const details = {
-      topic, streams,
+      topic, streams, chain,
       latestEpoch: chain.epoch,
       restores: [...chain.restores],
       batches: this.batches,

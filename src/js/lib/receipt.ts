@@ -58,7 +58,7 @@ export async function* readReceipts(
   const checkOrder = orderCheck(options.order);
   const input = new Input(source);
   const seen = new SeenMessages();
-  let chain = cluster.chain;
+  let chain = options.directory?.chain ?? cluster.chain;
   try {
     do {
       const length = new Reader(await input.take(4), 'A receipt').u32();

@@ -54,6 +54,7 @@ export class Findings {
   private readonly signers = new Map<number, Witness>();
   private readonly epochs = new Set<number>();
   private readonly orders = new Map<string, SeenOrder>();
+  private readonly sharedNames: Set<string>;
   private unordered = 0;
   private opaque = 0;
   private repeats = 0;
@@ -64,7 +65,10 @@ export class Findings {
   private constructor(
     private readonly cluster: Cluster, private readonly names: Names | undefined,
     private readonly expected: FileExpectations, private readonly onProgress: (messages: number) => void,
-  ) {}
+  ) {
+    const byName = Map.groupBy(names?.keys.values().flatMap(key => key.names) ?? [], name => name);
+    this.sharedNames = new Set(byName.keys().filter(name => byName.get(name)!.length > 1));
+  }
 
   static async of(
     cluster: Cluster, names: Names | undefined, file: Blob, expected: FileExpectations,
@@ -85,7 +89,9 @@ export class Findings {
     const listed = this.cluster.nameOf(key);
     const { names = [], retired = false } = this.names?.keys.get(key) ?? {};
     const all = [...listed === undefined ? [] : [listed], ...names].map(quoted).join(' alias ');
-    return all === '' ? undefined : `${all}${retired ? ' (a retired key)' : ''}`;
+    const isShared = names.some(name => this.sharedNames.has(name));
+    const note = retired ? ' (a retired key)' : isShared ? ' (other keys have had this name too)' : '';
+    return all === '' ? undefined : all + note;
   }
 
   private addSigners({ epoch, witnesses }: { epoch: number; witnesses: Witness[] }): void {

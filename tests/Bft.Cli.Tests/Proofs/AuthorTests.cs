@@ -24,7 +24,12 @@ public sealed class AuthorTests
         Assert.Empty(whole.Error);
 
         string[] withNames = ["verify", cluster["receipt"], "--directory", cluster["whole"], "--publisher"];
-        await cluster.OkAsync([.. withNames, "alice"]);
+        BftResult ambiguous = await cluster.RunAsync([.. withNames, "alice"]);
+        Assert.Equal(1, ambiguous.ExitCode);
+        JsonElement report = (await cluster.OkAsync("verify", cluster["receipt"], "--json")).Events.Single();
+        string key = report.GetProperty("streams")[0].GetProperty("publisher").GetString()!;
+        Assert.Contains(key, ambiguous.Error, StringComparison.Ordinal);
+        await cluster.OkAsync([.. withNames, key]);
         Assert.Equal(10, (await cluster.RunAsync([.. withNames, "client"])).ExitCode);
         Assert.Equal(1, (await cluster.RunAsync([.. withNames, "nobody"])).ExitCode);
 
