@@ -34,6 +34,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     private long _fullSince;
     private bool _wasSlow;
     private bool _isStopping;
+    private bool _hasTicked; // A driver dials at its first tick.
 
     public Topic Topic { get; } = topic;
 
@@ -51,6 +52,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         _known = newest;
         Cluster.OnAdopted(this, newest);
         _driver = _driver.MoveTo(newest, Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits());
+        _hasTicked = false;
         _validator = _driver.NewValidator();
         _handOvers.Clear();
         Cluster.Network.CloseAllOf(this);
@@ -78,7 +80,11 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
 
     protected override int TicksUntilDue => _driver.TicksUntilDue;
 
-    protected override void TickDriver() => _driver.OnTick(SteadyMs);
+    protected override void TickDriver()
+    {
+        _hasTicked = true;
+        _driver.OnTick(SteadyMs);
+    }
 
     protected override void OnTick()
     {
@@ -97,7 +103,11 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
             long batchBytes = ((long)Cluster.Plan.PayloadBytes * Cluster.Plan.MessagesPerBatch) + BatchOverheadBytes;
             check.OnAmount(Id, "bytes before the application", _driver.Credit.Bytes,
                 (3L * Cluster.Plan.QueueBytes) + Cluster.Plan.BatchBytesMax + ((1 + Math.Max(1, _servedStreams.Count)) * batchBytes));
-            check.OnWatching(Id, watched);
+            if (_hasTicked)
+            {
+                check.OnWatching(Id, watched);
+            }
+
             check.OnAmount(Id, "milliseconds of waiting for a silent witness", silence, SilenceMs);
             check.OnAmount(Id, "statements of a stream", _driver.BufferedSlotsMax, (2 * Cluster.Plan.WindowSlots) - 1);
         }

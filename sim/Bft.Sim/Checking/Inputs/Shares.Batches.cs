@@ -43,8 +43,9 @@ internal sealed partial class Shares
         {
             // D8: all keys that the organisation has ever named share its part.
             own = [.. role.Streams.Where(stream => stream.Header is { } header && rules.OrganisationOf(header.Publisher) == organisation)];
-            share = all < 2 * Plan.StreamsMax ? Plan.StreamsMax / (rules.Organisations.Count + 1) : 0;
-            isFull = role.Streams.Count(SurelyCounts) >= Plan.StreamsMax && own.Count(SurelyCounts) >= share;
+            int counted = role.Streams.Count(SurelyCounts);
+            share = PartAmong(all, rules.Organisations.Count);
+            isFull = counted >= Plan.StreamsMax && own.Count(SurelyCounts) >= PartAmong(counted, rules.Organisations.Count);
         }
 
         int proven = own.Count(stream => stream.IsPublisherProven);
@@ -64,6 +65,8 @@ internal sealed partial class Shares
             }
         });
     }
+
+    private int PartAmong(int streams, int organisations) => streams < 2 * Plan.StreamsMax ? Plan.StreamsMax / (organisations + 1) : 0;
 
     private int ShareAmong(int streams) =>
         streams < Plan.StreamsMax ? Plan.StreamsPerPublisherMax : streams < 2 * Plan.StreamsMax ? Plan.StreamsGuaranteed : 0;
