@@ -54,7 +54,9 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
         heads = heads is null ? null : await TryProveAsync(heads, options).ConfigureAwait(false);
         if (heads is null && writer.LacksPositions)
         {
-            throw new OrderException(topic, "some batches in the middle of its order are deleted, and only an export with heads can show that.");
+            throw new OrderException(
+                topic,
+                "some positions in the middle of its order are deleted or lost, and no heads account for that. Use --no-order to get all messages.");
         }
 
         Committee chain = host.Committee;
