@@ -11,14 +11,19 @@ namespace Bft.Sim;
 internal sealed class Exporter(SimulatedCluster cluster, int id, string name) : ReadingClient(cluster, id, name)
 {
     private const long ChaosTimeoutMs = 4_000;
-    private const long HealedTimeoutMs = 50_000;
+    private const long HealedTimeoutMs = 70_000;
 
     private long _dueAtMs = cluster.Plan.AuditEveryMilliseconds;
     private long _timeoutAtMs;
     private bool _isLast;
+    private bool _hasSkippedPositions;
 
     /// <summary>Whether it has exported the honest topic with heads since the run came to rest.</summary>
     public bool IsDone { get; private set; }
+
+    /// <summary>O7: only a restore, or a purge that has ended after the records, takes the cuts of batches that stay.</summary>
+    private bool MayLackCuts => Cluster.Era > 0
+        || Cluster.Purges.CounterOf(CutReader.TopicOf(Combined.HonestTopic)) > Cluster.Purges.CounterOf(Combined.HonestTopic);
 
     protected override void OnTick()
     {
@@ -49,11 +54,23 @@ internal sealed class Exporter(SimulatedCluster cluster, int id, string name) : 
         // No orderer works for the hostile owner.
         ClusterFile settings = Combined.Directory.Read();
         OrderGenesis? order = topic == Combined.HonestTopic ? settings.Directory.OrderOf(topic.Name)?.Genesis : null;
+        if (isLast && _hasSkippedPositions && MayLackCuts)
+        {
+            // The last export has failed, and the command then advises to leave the order out.
+            Cluster.Probe(ProbeNames.PositionsLost, Id);
+            order = null;
+        }
+
         Cluster.Simulation.Note(TraceKind.Note, Id, $"exports {topic}");
         using MemoryStream file = new();
         ExportRun run = new(new Host(Cluster, this, topic, order), new ExportWriter(file, Cluster.Cluster, topic) { Scheme = Cluster.Scheme }, topic);
-        ExportFacts facts = await run.RunAsync(new SubscriptionOptions { UntilEnd = true, Ordered = order is not null }, withHeads: true)
-            .ConfigureAwait(false);
+        SubscriptionOptions options = new()
+        {
+            UntilEnd = true,
+            Ordered = order is not null,
+            OnSkipped = gap => _hasSkippedPositions |= isLast && gap.IsOfOrder,
+        };
+        ExportFacts facts = await run.RunAsync(options, withHeads: true).ConfigureAwait(false);
         ProofVerdict announced = facts.Judge(settings);
         ProofVerdict verdict = Combined.Judge.Verify(file, topic, Cluster.Committee, settings, "A true export");
         if (verdict.Summary != announced.Summary)
@@ -126,6 +143,7 @@ internal sealed class Exporter(SimulatedCluster cluster, int id, string name) : 
                     }
                     else if (item?.Gap is { } gap)
                     {
+                        cluster.Simulation.Note(TraceKind.Note, client.Id, $"skips the positions from {gap.First} to {gap.Floor}");
                         options.OnSkipped?.Invoke(gap);
                     }
                 }

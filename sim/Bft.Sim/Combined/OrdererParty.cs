@@ -175,6 +175,8 @@ internal sealed class OrdererParty(SimulatedCluster cluster, int id, string name
     {
         if (orderer.Cuts.Top is { } top && Combined.Hoard.TryAddCut(orderer.Cuts.Chain, top))
         {
+            string runs = string.Join(", ", top.Cut.Runs.Select(run => $"{run.Stream.Id.ToString()[..4]}/{run.First}+{run.Count}"));
+            Cluster.Simulation.Note(TraceKind.Note, Id, $"cut {top.Cut.Height} at the position {top.Cut.First}: {runs}");
             Combined.Verdicts.OnFinal(orderer.Cuts.Chain.Genesis.Id, top.Cut.First, top.Cut.Runs);
         }
     }

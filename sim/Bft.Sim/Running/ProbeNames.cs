@@ -9,6 +9,7 @@ internal static class ProbeNames
     public const string OrderersReplaced = "orderers replaced (O9)";
     public const string JunkOrdered = "junk in an append-only order (A4)";
     public const string WholeInOrder = "ordered export is whole (O10)";
+    public const string PositionsLost = "stored batches have lost their positions (O7)";
     public const string HiddenCertificate = "certificate completed in private (H2)";
 
     /// <summary>The limits that floods must reach.</summary>
