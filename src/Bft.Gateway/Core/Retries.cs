@@ -10,7 +10,7 @@ internal static class Retries
     public static bool IsPassing(Exception error) => error is BftException or IOException or TimeoutException;
 
     /// <summary>Returns from one to two seconds, so that the tries of many readers do not come in step.</summary>
-    public static TimeSpan Delay() => TimeSpan.FromMilliseconds(RedialPolicy.DelayMaxMs * (1 - (Random.Shared.NextDouble() / 2)));
+    public static TimeSpan Delay() => TimeSpan.FromMilliseconds(Backoff.Background.MaxMs * (1 - (Random.Shared.NextDouble() / 2)));
 
     /// <summary>Repeats a call until it succeeds, or until the token is cancelled.</summary>
     public static async Task RunAsync(

@@ -7,15 +7,16 @@ using Bft.Wire.Frames;
 using Bft.Wire.Services;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
-using Polly;
 
 namespace Bft.Node;
 
 /// <summary>The call on which this witness tells one peer what it acks and stores (W7, W8); dialled again for ever.</summary>
 internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits limits, CoreMailbox core, ILogger log)
 {
-    private static readonly ResiliencePipeline Redial =
-        RedialPolicy.Create(failure => failure is RpcException or TimeoutException, TimeProvider.System);
+    private static readonly Retry Redial = new(Backoff.Dialing, TimeProvider.System)
+    {
+        When = failure => failure is RpcException or TimeoutException,
+    };
 
     /// <summary>So many may end soon, one after the other: a peer starts, stops, or reads cluster.yaml again.</summary>
     private const int SoonMax = 3;
@@ -79,7 +80,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
             _openedAt = 0;
             try
             {
-                await Redial.ExecuteAsync(async token => await ExchangeAsync(token), cancellationToken);
+                await Redial.RunAsync(ExchangeAsync, cancellationToken);
             }
             catch (Exception e) when (e is RpcException or TimeoutException or OperationCanceledException or InvalidOperationException)
             {
@@ -91,7 +92,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
             }
 
             // A peer that ends each session at once must not be dialled in a tight loop.
-            soon = _openedAt > 0 && Environment.TickCount64 - _openedAt < RedialPolicy.GoodSessionMs ? soon + 1 : 0;
+            soon = _openedAt > 0 && Environment.TickCount64 - _openedAt < Backoff.GoodSessionMs ? soon + 1 : 0;
             if (soon > SoonMax)
             {
                 TimeSpan pause = TimeSpan.FromSeconds(Math.Min(PauseMaxSeconds, 0.25 * (1 << Math.Min(soon - SoonMax, 8))));

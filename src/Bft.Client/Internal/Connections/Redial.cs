@@ -1,5 +1,4 @@
 using Bft.Wire.Dialing;
-using Polly;
 
 namespace Bft.Client;
 
@@ -16,12 +15,12 @@ internal static class Redial
     /// <summary>The same by another clock.</summary>
     internal static async Task RunAsync(Func<CancellationToken, Task> session, Action<Exception> onEnded, TimeProvider time, CancellationToken cancellationToken)
     {
-        ResiliencePipeline pipeline = RedialPolicy.Create(_ => true, time);
+        Retry retry = new(Backoff.Dialing, time) { When = _ => true };
         while (!cancellationToken.IsCancellationRequested)
         {
             try
             {
-                await pipeline.ExecuteAsync(token => new ValueTask(OneAsync(session, onEnded, time, token)), cancellationToken).ConfigureAwait(false);
+                await retry.RunAsync(token => OneAsync(session, onEnded, time, token), cancellationToken).ConfigureAwait(false);
             }
             catch (Exception) when (cancellationToken.IsCancellationRequested)
             {
@@ -41,7 +40,7 @@ internal static class Redial
         catch (Exception error) when (!cancellationToken.IsCancellationRequested)
         {
             onEnded(error);
-            if (time.GetElapsedTime(start).TotalMilliseconds < RedialPolicy.GoodSessionMs)
+            if (time.GetElapsedTime(start).TotalMilliseconds < Backoff.GoodSessionMs)
             {
                 throw;
             }

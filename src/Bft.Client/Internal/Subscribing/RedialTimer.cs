@@ -4,7 +4,7 @@ namespace Bft.Client;
 
 /// <summary>When to open a subscription again: at once after a good one, else after an exponential back-off with jitter.</summary>
 /// <remarks>
-/// It has the delays of <see cref="RedialPolicy"/> but not its pipeline, because the receiver's driver never waits and
+/// It has the delays of <see cref="Backoff.Dialing"/> without a <see cref="Retry"/>, because the receiver's driver never waits and
 /// must repeat a simulated run from its seed.
 /// </remarks>
 /// <param name="chance">Random: witnesses that come back are not dialled by everybody at once.</param>
@@ -12,7 +12,7 @@ internal sealed class RedialTimer(ulong chance)
 {
     private ulong _chance = chance;
     private long _at = long.MinValue;
-    private int _delay = RedialPolicy.FirstDelayMs;
+    private int _delay = Backoff.Dialing.FirstMs;
 
     public bool IsDue(long nowMs) => nowMs >= _at;
 
@@ -21,9 +21,9 @@ internal sealed class RedialTimer(ulong chance)
     /// <param name="nowMs">Now.</param>
     public void OnEnded(long? openedAtMs, long nowMs)
     {
-        if (nowMs - openedAtMs >= RedialPolicy.GoodSessionMs)
+        if (nowMs - openedAtMs >= Backoff.GoodSessionMs)
         {
-            _delay = RedialPolicy.FirstDelayMs;
+            _delay = Backoff.Dialing.FirstMs;
             _at = nowMs;
             return;
         }
@@ -31,6 +31,6 @@ internal sealed class RedialTimer(ulong chance)
         _chance = unchecked((_chance * 6364136223846793005) + 1442695040888963407);
         int jitter = (int)((_chance >> 33) % (ulong)_delay);
         _at = nowMs + (_delay / 2) + jitter;
-        _delay = Math.Min(_delay * 2, RedialPolicy.DelayMaxMs);
+        _delay = Math.Min(_delay * 2, Backoff.Dialing.MaxMs);
     }
 }

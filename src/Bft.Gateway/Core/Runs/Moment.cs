@@ -7,3 +7,11 @@ internal readonly record struct Moment(long MonotonicMs, long WallMs)
     public bool IsBeforeEndOf(Moment? start, long lengthMs) => start is (long monotonic, long wall)
         && (MonotonicMs < monotonic || (MonotonicMs - monotonic <= lengthMs && Math.Abs(WallMs - wall) <= lengthMs));
 }
+
+internal static class Moments
+{
+    extension(TimeProvider time)
+    {
+        public Moment Moment => new(time.MonotonicMs, time.WallMs);
+    }
+}

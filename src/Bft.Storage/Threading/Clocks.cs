@@ -1,8 +1,8 @@
 using System.Runtime.CompilerServices;
 
-namespace Bft.Gateway;
+namespace Bft;
 
-/// <summary>Reads the gateway's clock, which a test can replace. Only the timeouts of sockets and calls use the system's.</summary>
+/// <summary>Short forms for the use of a <see cref="TimeProvider"/>, which is the only source of time.</summary>
 internal static class Clocks
 {
     extension(TimeProvider time)
@@ -13,7 +13,9 @@ internal static class Clocks
         /// <summary>Milliseconds since 1970.</summary>
         public long WallMs => time.GetUtcNow().ToUnixTimeMilliseconds();
 
-        public Moment Moment => new(time.MonotonicMs, time.WallMs);
+        /// <summary>Returns a source that is cancelled after the timeout, or with the token. It can be given another timeout.</summary>
+        public CancellationTokenSource StartTimeout(TimeSpan timeout, CancellationToken cancellationToken = default) =>
+            new LinkedTimeout(timeout, time, cancellationToken);
 
         /// <summary>Waits for a time, or without an exception until the token is cancelled.</summary>
         public ConfiguredTaskAwaitable PauseAsync(TimeSpan length, CancellationToken cancellationToken) =>
@@ -25,5 +27,21 @@ internal static class Clocks
 
         /// <summary>Sets a signal after each interval, until the timer is disposed.</summary>
         public ITimer SetEvery(TimeSpan interval, Signal signal) => time.CreateTimer(_ => signal.Set(), null, interval, interval);
+    }
+
+    /// <summary>The runtime's linked sources always follow the system's clock.</summary>
+    private sealed class LinkedTimeout : CancellationTokenSource
+    {
+        private readonly CancellationTokenRegistration _link;
+
+        public LinkedTimeout(TimeSpan timeout, TimeProvider time, CancellationToken cancellationToken)
+            : base(timeout, time) =>
+            _link = cancellationToken.UnsafeRegister(static source => ((LinkedTimeout)source!).Cancel(), this);
+
+        protected override void Dispose(bool disposing)
+        {
+            _link.Dispose();
+            base.Dispose(disposing);
+        }
     }
 }
