@@ -6,7 +6,10 @@ namespace Bft.Style.Tests;
 public sealed class GatewayTests
 {
     [Theory]
-    [InlineData("Core", "Mqtt Http")]
+    [InlineData("Feeds", "Mqtt Http")]
+    [InlineData("Writing", "Mqtt Http")]
+    [InlineData("Users", "Mqtt Http")]
+    [InlineData("State/Runs", "Mqtt Http")]
     [InlineData("Mqtt", "Http")]
     [InlineData("Http", "Mqtt")]
     public void A_part_of_the_gateway_names_no_type_of_another_protocol(string part, string protocols)
@@ -24,7 +27,10 @@ public sealed class GatewayTests
     }
 
     [Theory]
-    [InlineData("Core", @"Gateway\.Amqp\b|\bAmqp[A-Z.]")]
+    [InlineData("Feeds", @"Gateway\.Amqp\b|\bAmqp[A-Z.]")]
+    [InlineData("Writing", @"Gateway\.Amqp\b|\bAmqp[A-Z.]")]
+    [InlineData("Users", @"Gateway\.Amqp\b|\bAmqp[A-Z.]")]
+    [InlineData("State/Runs", @"Gateway\.Amqp\b|\bAmqp[A-Z.]")]
     [InlineData("Mqtt", @"Gateway\.Amqp\b|\bAmqp[A-Z.]")]
     [InlineData("Http", @"Gateway\.Amqp\b|\bAmqp[A-Z.]")]
     [InlineData("Amqp", @"\b(MQTTnet|Mqtt[A-Z]|AspNetCore|Http[A-Z])")]
