@@ -1,5 +1,5 @@
 using System.CommandLine;
-using Bft.Cli.Commands;
+using Bft.Cli.Help;
 using Bft.Cli.Output;
 using Bft.Cli.Processes;
 using Bft.ServiceDefaults;

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using Bft.Cli.Commands;
+using Bft.Cli.Help;
 
 namespace Bft.Cli;
 

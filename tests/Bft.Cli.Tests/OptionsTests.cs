@@ -1,5 +1,4 @@
 using System.CommandLine;
-using Bft.Cli.Commands;
 
 namespace Bft.Cli.Tests;
 

@@ -1,9 +1,13 @@
 using System.CommandLine;
 using Bft.Bench.Commands;
 using Bft.Cli;
-using Bft.Cli.Commands;
+using Bft.Cli.Gateways;
+using Bft.Cli.Help;
 using Bft.Cli.Orders;
 using Bft.Cli.Output;
+using Bft.Cli.Processes;
+using Bft.Cli.Setup;
+using Bft.Cli.Witnesses;
 
 namespace Bft.Bench;
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Bft.Cli;
-using Bft.Cli.Commands;
+using Bft.Cli.Help;
 
 namespace Bft.Sim;
 

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text;
-using Bft.Cli.Commands;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
 using Bft.Client;

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text;
 using Bft.Cli.Clusters;
-using Bft.Cli.Commands;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
 using Bft.Configuration;

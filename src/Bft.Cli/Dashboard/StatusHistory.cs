@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
-using Bft.Cli.Commands;
+using Bft.Cli.Monitoring;
 using Bft.Client;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using Bft.Cli.Commands;
 using Bft.Cli.Dashboard;
 using Bft.Cli.Output;
 using Bft.Client;

@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.Security.Cryptography;
 using System.Text.Json;
 using Bft.Cli.Clusters;
-using Bft.Cli.Commands;
+using Bft.Cli.Help;
 using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Crypto;

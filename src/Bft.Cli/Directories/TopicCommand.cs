@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
-using Bft.Cli.Commands;
+using Bft.Cli.Help;
 using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Protocol.Model;

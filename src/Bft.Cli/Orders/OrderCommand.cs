@@ -1,7 +1,7 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
-using Bft.Cli.Commands;
 using Bft.Cli.Directories;
+using Bft.Cli.Help;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;

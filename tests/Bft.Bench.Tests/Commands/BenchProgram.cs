@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Bft.Cli.Commands;
+using Bft.Cli.Processes;
 using Bft.Cli.Tests.Support;
 
 namespace Bft.Bench.Tests.Commands;

@@ -1,10 +1,10 @@
-extern alias Simulator;
-
 using System.CommandLine;
 using System.Text.RegularExpressions;
 using Bft.Cli;
-using Bft.Cli.Commands;
 using Bft.Style.Tests;
+
+extern alias Simulator;
+
 
 namespace Bft.Manual.Tests.Support;
 

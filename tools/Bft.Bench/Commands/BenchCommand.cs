@@ -5,8 +5,10 @@ using Bft.Bench.Peers;
 using Bft.Bench.Results;
 using Bft.Bench.Running;
 using Bft.Cli;
-using Bft.Cli.Commands;
+using Bft.Cli.Help;
 using Bft.Cli.Output;
+using Bft.Cli.Processes;
+using Bft.Cli.Witnesses;
 using Bft.Protocol.Model;
 
 namespace Bft.Bench.Commands;

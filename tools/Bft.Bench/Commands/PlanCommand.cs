@@ -3,9 +3,10 @@ using System.Text;
 using Bft.Bench.Planning;
 using Bft.Cli;
 using Bft.Cli.Clusters;
-using Bft.Cli.Commands;
 using Bft.Cli.Files;
+using Bft.Cli.Help;
 using Bft.Cli.Output;
+using Bft.Cli.Processes;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
 

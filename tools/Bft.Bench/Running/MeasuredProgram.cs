@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Bft.Cli;
-using Bft.Cli.Commands;
 using Bft.Cli.Processes;
 
 namespace Bft.Bench.Running;

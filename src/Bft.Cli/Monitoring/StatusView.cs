@@ -1,0 +1,295 @@
+using System.Globalization;
+using System.Text.Json;
+using Bft.Cli.Clusters;
+using Bft.Cli.Output;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Protocol.Model;
+using Bft.Wire.Frames;
+using Spectre.Console;
+using Spectre.Console.Rendering;
+
+namespace Bft.Cli.Monitoring;
+
+/// <summary>The answers of all witnesses, as tables or as JSON.</summary>
+internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
+{
+    /// <summary>Most streams in the table; --json has all that the witnesses list.</summary>
+    private const int StreamsShown = 20;
+
+    private const int ShownBytesMin = 1_000_000;
+
+    private readonly int _answering = answers.Count(answer => answer.Status is not null);
+    private readonly int _serving = answers.Count(answer => answer.Status is { State: WitnessState.Serving });
+    private readonly int _full = answers.Count(answer => answer.Status is { State: WitnessState.Serving, IsDiskFull: true });
+    private readonly int _sound = answers.Count(answer => answer.Status is { State: WitnessState.Serving, IsDiskFull: false, DamagedCount: 0 });
+    private readonly int _refusing = answers.Count(answer => answer.IsRefusal);
+
+    /// <summary>Whether a quorum can certify what is published now and serve what it has stored, as far as this client is told.</summary>
+    /// <remarks>A single witness does not decide that, because it may lie.</remarks>
+    public ExitCode Code =>
+        IsRefused ? ExitCode.Invalid
+        : _answering == 0 ? ExitCode.Unreachable
+        : _sound < Quorum ? ExitCode.UnderQuorum
+        : ExitCode.Ok;
+
+    private int Quorum => cluster.Committee.Size.Quorum;
+
+    /// <summary>One witness may have another cluster.yaml, or lie.</summary>
+    private bool IsRefused => _refusing >= cluster.Committee.Size.OneCorrect;
+
+    public void Show(IAnsiConsole console)
+    {
+        console.Write(Fitted(console, Witnesses));
+        StreamRow[] streams = Streams();
+        if (streams.Length > 0)
+        {
+            console.WriteLine();
+            console.Write(Fitted(console, longest => StreamTable(streams, longest)));
+            if (streams.Length > StreamsShown)
+            {
+                console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"… and {streams.Length - StreamsShown} more streams; --json lists them."));
+            }
+        }
+
+        console.WriteLine();
+        console.MarkupLine(
+            IsRefused
+                ? $"[red]✗[/] {_refusing} of {answers.Length} witnesses refused this identity. "
+                    + "Use another --identity, or add it under 'clients' in every witness's cluster.yaml."
+            : _answering < Quorum
+                ? $"[red]✗[/] {_answering} of {answers.Length} witnesses answered, but a quorum is {Quorum}. "
+                    + "Nothing can be published until more are reachable."
+            : _serving < Quorum
+                ? $"[red]✗[/] {_answering} of {answers.Length} witnesses answered and {_serving} can acknowledge batches, "
+                    + $"but a quorum is {Quorum}. Nothing can be published until more are serving."
+            : _serving - _full < Quorum
+                ? $"[red]✗[/] The disk is full at {_full} of {answers.Length} witnesses. Readers go on, and publishers wait for room."
+            : _sound < Quorum
+                ? $"[red]✗[/] Only {_sound} of {answers.Length} witnesses serve without damaged records, but a quorum is {Quorum}. "
+                    + "Some stored messages may be unreadable."
+            : $"[green]✓[/] {_answering} of {answers.Length} witnesses answered and {_serving - _full} can acknowledge batches; "
+                + $"a quorum is {Quorum}.");
+        console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  The committee is in epoch {cluster.Committee.Epoch.Value}."));
+        if (LargestTopics().Where(size => size.Bytes >= ShownBytesMin).Take(3).ToArray() is [_, ..] largest)
+        {
+            IEnumerable<string> sizes = largest.Select(size => $"{PlainText.Escape(size.Topic.Name)} ({Amounts.Size(size.Bytes)})");
+            console.WriteLine($"  The largest topics that this identity may see: {string.Join(", ", sizes)}.");
+        }
+
+        foreach (WitnessHealth telling in answers.Where(answer => answer.Status is { Text.Length: > 0 }))
+        {
+            console.MarkupLine(string.Create(CultureInfo.InvariantCulture, $"  [yellow]Witness {telling.Witness.Value}: {PlainText.Escape(telling.Status!.Text).EscapeMarkup()}.[/]"));
+        }
+
+        foreach (WitnessHealth damaged in answers.Where(answer => answer.Status is { DamagedCount: > 0 }))
+        {
+            console.MarkupLine(string.Create(CultureInfo.InvariantCulture, $"  [yellow]Witness {damaged.Witness.Value} cannot read {damaged.Status!.DamagedCount:N0} of its records[/] and is fetching them from its peers. Check its disk."));
+        }
+
+        foreach (WitnessHealth silent in answers.Where(answer => answer.Status is null))
+        {
+            console.WriteLine($"  Witness {silent.Witness.Value} ({AddressOf(silent)}): {ProblemOf(silent)}");
+        }
+    }
+
+    public void Write(JsonLines json)
+    {
+        foreach (WitnessHealth answer in answers)
+        {
+            json.Write("witness", fields => Describe(fields, answer));
+        }
+
+        json.Write("cluster", fields =>
+        {
+            fields.WriteString("cluster", cluster.Genesis.Cluster.ToString());
+            fields.WriteString("name", cluster.Genesis.Name);
+            fields.WriteNumber("witnesses", answers.Length);
+            fields.WriteNumber("answering", _answering);
+            fields.WriteNumber("serving", _serving);
+            fields.WriteNumber("quorum", Quorum);
+            fields.WriteNumber("epoch", cluster.Committee.Epoch.Value);
+            fields.WriteObjects("largestTopics", LargestTopics(), size =>
+            {
+                fields.WriteString("topic", size.Topic.Name);
+                fields.WriteNumber("bytes", size.Bytes);
+            });
+        });
+    }
+
+    /// <summary>Each size is one that f + 1 witnesses reach, so that a liar cannot point an operator to the wrong topic.</summary>
+    private IEnumerable<TopicSize> LargestTopics() => answers
+        .SelectMany(answer => answer.Status?.LargestTopics.DistinctBy(size => size.Topic) ?? [])
+        .GroupBy(size => size.Topic)
+        .SelectMany(topic => topic.OrderByDescending(size => size.Bytes).Skip(cluster.Committee.Size.FaultyMax).Take(1))
+        .OrderByDescending(size => size.Bytes);
+
+    private string AddressOf(WitnessHealth answer) => PlainText.Escape(cluster.EntryOf(answer.Witness)!.Address.Authority);
+
+    private static string ProblemOf(WitnessHealth answer) => PlainText.Escape(WitnessWatch.Sentence(answer.Problem ?? "no answer"));
+
+    public static string StateOf(StatusFrame status) => status.State switch
+    {
+        WitnessState.Recovering => "recovering",
+        WitnessState.Serving => "serving",
+        WitnessState.NotAcking => "not acking",
+        WitnessState.Stalled => "stalled",
+        WitnessState.Following => "following",
+        WitnessState.TakingOver => "taking over",
+        WitnessState.Left => "left",
+        _ => "unknown",
+    };
+
+    /// <summary>A table as wide as the console at most, its names cut as far as that takes: one that is too wide would lose whole columns.</summary>
+    private static Table Fitted(IAnsiConsole console, Func<int, Table> table)
+    {
+        RenderOptions options = RenderOptions.Create(console);
+        (int fits, int most) = (8, Topic.LengthMax);
+        while (fits < most)
+        {
+            int longest = (fits + most + 1) / 2;
+            bool isNarrow = ((IRenderable)table(longest)).Measure(options, int.MaxValue / 2).Max <= console.Profile.Width;
+            (fits, most) = isNarrow ? (longest, most) : (fits, longest - 1);
+        }
+
+        return table(fits);
+    }
+
+    private static Text Cut(string name, int longest) => Text(name.Length <= longest ? name : $"{name[..(longest - 1)]}…");
+
+    private Table Witnesses(int longest)
+    {
+        Table table = NewTable("", "Witness", "State", ">Commits", ">Streams", ">Journal", ">Evidence", ">Peers", ">Uptime");
+        foreach (WitnessHealth answer in answers)
+        {
+            if (answer.Status is not { } status)
+            {
+                table.AddRow(Text(answer.Witness.Value.ToString(CultureInfo.InvariantCulture)), Cut(AddressOf(answer), longest), new Markup(answer.IsRefusal ? "[red]refused[/]" : "[red]no answer[/]"));
+                continue;
+            }
+
+            table.AddRow(
+                Text(answer.Witness.Value.ToString(CultureInfo.InvariantCulture)),
+                Cut(AddressOf(answer), longest),
+                new Markup(status.IsDiskFull ? "[red]disk full[/]"
+                    : status.State == WitnessState.Serving ? "[green]serving[/]" : $"[yellow]{StateOf(status)}[/]"),
+                Text(status.Mark.Value.ToString("N0", CultureInfo.InvariantCulture)),
+                Text(status.StreamCount.ToString("N0", CultureInfo.InvariantCulture)),
+                Text(Amounts.Size(status.JournalBytes)),
+                status.EvidenceCount == 0 ? Text("0") : new Markup(string.Create(CultureInfo.InvariantCulture, $"[yellow]{status.EvidenceCount:N0}[/]")),
+                Text(string.Create(CultureInfo.InvariantCulture, $"{status.Peers.Count(peer => peer.IsConnected && cluster.Committee.Set.Contains(peer.Witness))}/{answers.Length - 1}")),
+                Text(Amounts.Age(ListedTime(status.StartedUnixMs))));
+        }
+
+        return table;
+    }
+
+    private Table StreamTable(StreamRow[] streams, int longest)
+    {
+        Table table = NewTable(["Topic", "Publisher", "Stream", .. answers.Select(answer => string.Create(CultureInfo.InvariantCulture, $">Tip {answer.Witness.Value}"))]);
+        foreach (StreamRow stream in streams.Take(StreamsShown))
+        {
+            ulong? highest = stream.Tips.Max();
+            table.AddRow(
+            [
+                Cut(stream.Topic, longest), Cut(stream.Publisher, longest), Text(stream.Id[..8]),
+                .. stream.Tips.Select<ulong?, IRenderable>(tip => tip == highest ? Text(TipOf(tip)) : new Markup($"[yellow]{TipOf(tip)}[/]")),
+            ]);
+        }
+
+        return table;
+
+        static string TipOf(ulong? tip) => tip?.ToString("N0", CultureInfo.InvariantCulture) ?? "–";
+    }
+
+    private StreamRow[] Streams() =>
+    [
+        .. answers
+            .SelectMany(answer => answer.Status?.Streams ?? [])
+            .DistinctBy(stream => stream.Stream)
+            .OrderBy(stream => stream.Topic.Name, StringComparer.Ordinal)
+            .ThenByDescending(stream => stream.Incarnation.Counter)
+            .Select(stream => new StreamRow(
+                PlainText.Escape(stream.Topic.Name),
+                PlainText.Escape(cluster.LabelOf(stream.Publisher)),
+                stream.Stream.ToString(),
+                [.. answers.Select(answer => answer.Status?.Streams.FirstOrDefault(own => own.Stream == stream.Stream)?.Tip?.Value)])),
+    ];
+
+    private void Describe(Utf8JsonWriter fields, WitnessHealth answer)
+    {
+        fields.WriteNumber("witness", answer.Witness.Value);
+        fields.WriteString("address", AddressOf(answer));
+        fields.WriteBoolean("reachable", answer.Status is not null);
+        fields.WriteNumber("roundTripMs", Math.Round(answer.RoundTrip.TotalMilliseconds, 1));
+        if (answer.Status is not { } status)
+        {
+            fields.WriteString("problem", ProblemOf(answer));
+            return;
+        }
+
+        fields.WriteString("state", StateOf(status));
+        fields.WriteNumber("epoch", status.Epoch.Value);
+        fields.WriteString("text", PlainText.Escape(status.Text));
+        fields.WriteBoolean("reloadFailed", status.HasReloadFailed);
+        fields.WriteString("run", status.Run.Value.ToString("x16", CultureInfo.InvariantCulture));
+        fields.WriteNumber("mark", status.Mark.Value);
+        fields.WriteNumber("startedUnixMs", status.StartedUnixMs);
+        fields.WriteNumber("journalBytes", status.JournalBytes);
+        fields.WriteNumber("evidence", status.EvidenceCount);
+        fields.WriteNumber("streamCount", status.StreamCount);
+        fields.WriteNumber("damaged", status.DamagedCount);
+        fields.WriteNumber("repaired", status.RepairedCount);
+        fields.WriteNumber("signatures", status.Work.Signatures);
+        fields.WriteNumber("verifications", status.Work.Verifications);
+        fields.WriteNumber("flushes", status.Work.Flushes);
+        fields.WriteNumber("pauseMicroseconds", status.Work.PauseMicroseconds);
+        fields.WriteNumber("allocatedBytes", status.Work.AllocatedBytes);
+        fields.WriteNumber("behindBatches", status.Load.BehindBatches);
+        fields.WriteNumber("queueLength", status.Load.QueueLength);
+        fields.WriteBoolean("diskFull", status.IsDiskFull);
+        fields.WriteNumber("roomBytes", status.RoomBytes);
+        fields.WriteObjects("peers", status.Peers, peer =>
+        {
+            fields.WriteNumber("witness", peer.Witness.Value);
+            fields.WriteBoolean("connected", peer.IsConnected);
+            fields.WriteNumber("lastHeardMs", peer.LastHeardMs);
+        });
+        fields.WriteObjects("streams", status.Streams, stream =>
+        {
+            fields.WriteString("stream", stream.Stream.ToString());
+            fields.WriteString("topic", stream.Topic.Name);
+            fields.WriteString("publisher", stream.Publisher.ToString());
+            if (stream.Tip is { } tip)
+            {
+                fields.WriteNumber("tip", tip.Value);
+            }
+
+            fields.WriteNumber("floor", stream.Floor.Value);
+        });
+    }
+
+    private static Table NewTable(params string[] headings)
+    {
+        Table table = new Table().Border(TableBorder.None);
+        foreach (string heading in headings)
+        {
+            // A heading with > is a number's: right-aligned.
+            TableColumn column = new TableColumn(new Markup($"[bold]{heading.TrimStart('>').EscapeMarkup()}[/]")).NoWrap().Padding(0, 0, 2, 0);
+            table.AddColumn(heading.StartsWith('>') ? column.RightAligned() : column);
+        }
+
+        return table;
+    }
+
+    private static DateTimeOffset ListedTime(long unixMs) =>
+        DateTimeOffset.FromUnixTimeMilliseconds(Math.Min(unixMs, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()));
+
+    private static Text Text(string text) => new(text);
+
+    /// <param name="Topic">Its topic.</param>
+    /// <param name="Publisher">Whose it is.</param>
+    /// <param name="Id">Its id, in hexadecimal.</param>
+    /// <param name="Tips">Its stored tip at each witness; null where there is none.</param>
+    private sealed record StreamRow(string Topic, string Publisher, string Id, ulong?[] Tips);
+}

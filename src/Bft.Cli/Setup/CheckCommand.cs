@@ -1,0 +1,111 @@
+using System.CommandLine;
+using System.Text.Json;
+using Bft.Cli.Clusters;
+using Bft.Cli.Output;
+using Bft.Cli.Proofs;
+using Bft.Configuration;
+using Bft.Protocol.Membership;
+
+namespace Bft.Cli.Setup;
+
+/// <summary>`bft check`: validates a cluster.yaml offline and prints its cluster id.</summary>
+internal static class CheckCommand
+{
+    private static readonly Argument<string?> File = new("FILE")
+    {
+        Description = "Path of cluster.yaml, or of its directory. Default: --cluster, $BFT_CLUSTER, or ./cluster.yaml.",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
+
+    public static Command Create() => new Subcommand(
+        "check", "Validate a cluster.yaml offline and print its cluster id.", Run)
+    {
+        Takes = [File, Options.Cluster],
+        Examples = """
+            Examples:
+              bft check cluster.yaml
+              bft check --cluster /etc/bft/cluster.yaml && systemctl reload bft
+              bft check cluster.yaml --quiet
+
+            The check needs no key and no network. With --quiet it prints only the cluster id, and any warnings. It
+            exits with 1 if the file is invalid. It shows the address and pins that apply to each witness, and names the
+            entries that are not used.
+            """,
+    };
+
+    private static void Run(Session session)
+    {
+        ClusterFolder folder = FolderOf(session);
+        ClusterFile cluster = folder.Load();
+        foreach (string warning in Signers.Warnings(cluster))
+        {
+            Session.Warn($"warning: {warning}");
+        }
+
+        session.Event("check", fields => Write(fields, folder, cluster));
+        session.Answer(TerminalText.Lines(session.IsQuiet ? [cluster.Genesis.Cluster.ToString()] : Describe(cluster)));
+    }
+
+    private static ClusterFolder FolderOf(Session session) => (session.Get(File), session.Has(Options.Cluster)) switch
+    {
+        (null, false) when !ClusterFolder.IsInEnvironment => new ClusterFolder(ClusterFolder.ClusterFileName),
+        (null, _) => ClusterFolder.Of(session),
+        (string path, false) => ClusterFolder.At(path),
+        _ => throw new CommandException(ExitCode.Usage, "use only one of FILE and --cluster."),
+    };
+
+    private static IEnumerable<WitnessEntry> Reached(ClusterFile cluster) =>
+        cluster.Witnesses.Concat(cluster.Followers.Where(follower => cluster.StandingOf(follower.Index) == WitnessStanding.Follower));
+
+    private static string[] Describe(ClusterFile cluster)
+    {
+        CommitteeSize size = cluster.Committee.Size;
+        return
+        [
+            $"Cluster '{cluster.Genesis.Name}' has {size.Count} witnesses. A quorum is {size.Quorum}, and {size.FaultyMax} may be faulty.",
+            .. Reached(cluster).SelectMany(entry => (string[])
+            [
+                $"  {(cluster.StandingOf(entry.Index) == WitnessStanding.Member ? $"witness {entry.Index} " : $"follower {entry.Index}")} "
+                    + $"{entry.Key}  {entry.Address.GetLeftPart(UriPartial.Authority)}{(entry.Socket is null ? "" : $"  unix:{entry.Socket}")}",
+                .. entry.Operator is { } name ? [$"   operator  {name}"] : Array.Empty<string>(),
+                $"        pin  {entry.Pin}",
+                .. entry.NextPin is { } next ? [$"    nextPin  {next}"] : Array.Empty<string>(),
+            ]),
+            .. cluster.Committee.Previous is null ? Array.Empty<string>() : [$"Epoch: {cluster.Committee.Epoch.Value}, from {ClusterFile.ChainFileName}"],
+            $"Clients: {List(cluster.Clients.Select(client => client.Name))}",
+            $"Topics: {List(cluster.Topics.Select(topic => topic.Pattern))}",
+            .. cluster.Directory.Organisations.Select(one =>
+                $"Organisation {one.Name}: owns {List(one.Topics)}; admins {string.Join(", ", one.Admins)}"),
+            .. EntryNotes.Of(cluster).Select(note => $"Note: {note.Text}"),
+            $"Cluster id: {cluster.Genesis.Cluster}",
+        ];
+
+        static string List(IEnumerable<string> names) => string.Join(", ", names.DefaultIfEmpty("none"));
+    }
+
+    private static void Write(Utf8JsonWriter fields, ClusterFolder folder, ClusterFile cluster)
+    {
+        fields.WriteBoolean("ok", true);
+        fields.WriteString("cluster", cluster.Genesis.Cluster.ToString());
+        fields.WriteString("name", cluster.Genesis.Name);
+        fields.WriteString("file", folder.ClusterFilePath);
+        fields.WriteNumber("witnesses", cluster.Witnesses.Count);
+        fields.WriteNumber("quorum", cluster.Committee.Size.Quorum);
+        fields.WriteNumber("epoch", cluster.Committee.Epoch.Value);
+        fields.WriteStrings("clients", cluster.Clients.Select(client => client.Name));
+        fields.WriteStrings("topics", cluster.Topics.Select(topic => topic.Pattern));
+        fields.WriteStrings("organisations", cluster.Directory.Organisations.Select(one => one.Name));
+        fields.WriteStrings("warnings", cluster.Warnings.Concat(Signers.Warnings(cluster)));
+        fields.WriteStrings("notes", EntryNotes.Of(cluster).Select(note => note.Text));
+        fields.WriteObjects("entries", Reached(cluster), entry =>
+        {
+            fields.WriteNumber("witness", entry.Index.Value);
+            fields.WriteString("key", entry.Key.ToString());
+            fields.WriteString("address", entry.Address.GetLeftPart(UriPartial.Authority));
+            fields.WriteString("pin", entry.Pin.ToString());
+            fields.WriteString("nextPin", entry.NextPin?.ToString());
+            fields.WriteString("unix", entry.Socket);
+            fields.WriteString("operator", entry.Operator);
+        });
+    }
+}
