@@ -47,8 +47,8 @@ public sealed class Journal : IDisposable
         _segmentBytes = options.SegmentBytes;
         _writer = writer;
         _readers = new SegmentReaders(disk, options.OpenSegmentsMax);
-        Tier = options.Tier;
-        Tier?.Restored = _readers.Close;
+        SegmentTier = options.Tier;
+        SegmentTier?.Restored = _readers.Close;
         _segments = found.Segments;
         _firstSegment = found.Segments.GetKeyAtIndex(0);
         _archive = [.. found.Archive];
@@ -329,20 +329,20 @@ public sealed class Journal : IDisposable
     /// <summary>What is appended and may not have reached the disk yet.</summary>
     internal long UnwrittenBytes => PendingBytes + (_outstanding?.Bytes ?? 0);
 
-    internal SegmentTier? Tier { get; }
+    internal ISegmentTier? SegmentTier { get; }
 
     /// <summary>A snapshot of <see cref="Archive"/>. On any thread.</summary>
     internal IReadOnlySet<long> ArchiveSet => _archive;
 
     /// <summary>The segment is only in the object store. On any thread.</summary>
-    internal bool IsEvicted(long segment) => Tier?.Evicted.Contains(segment) == true;
+    internal bool IsEvicted(long segment) => SegmentTier?.IsEvicted(segment) == true;
 
     /// <summary>Returns the bytes of a segment, or 0 if its file cannot be opened.</summary>
     internal long LengthOf(long segment)
     {
         if (IsEvicted(segment))
         {
-            return Tier!.Manifest.Segments.GetValueOrDefault(segment).Length;
+            return SegmentTier!.LengthOf(segment);
         }
 
         if (_lengths.TryGetValue(segment, out long known))
@@ -393,7 +393,7 @@ public sealed class Journal : IDisposable
         bool isEvicted = IsEvicted(position.Segment);
         try
         {
-            int got = isEvicted ? Tier!.Read(position, destination) : _readers.Read(position.Segment, position.Offset, destination);
+            int got = isEvicted ? SegmentTier!.Read(position, destination) : _readers.Read(position.Segment, position.Offset, destination);
             reason = got < destination.Length ? $"the file ends after {got} of {destination.Length} bytes."
                 : Checksum.Of(destination) != position.Checksum ? "the data does not match its checksum." : null;
         }
@@ -455,13 +455,13 @@ public sealed class Journal : IDisposable
             foreach (long segment in commit.Dropped)
             {
                 // No flush of the directory: a name that comes back is deleted when the journal is opened.
-                if (Tier is null)
+                if (SegmentTier is null)
                 {
                     _disk.Delete(SegmentName.Of(segment));
                 }
                 else
                 {
-                    Tier.Delete(segment);
+                    SegmentTier.Delete(segment);
                 }
 
                 _readers.Close(segment);

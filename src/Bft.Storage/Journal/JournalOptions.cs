@@ -25,5 +25,5 @@ public sealed record JournalOptions
     internal long PaddingBytesMax { get; init; } = 16L << 20;
 
     /// <summary>The object store that holds old segments. Null keeps all of them on the disk.</summary>
-    internal SegmentTier? Tier { get; init; }
+    internal ISegmentTier? Tier { get; init; }
 }

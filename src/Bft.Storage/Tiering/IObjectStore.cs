@@ -1,5 +1,3 @@
-using Bft.Client;
-
 namespace Bft.Storage;
 
 /// <summary>One witness's bucket or prefix in an object store. Keys are relative to it. Thread-safe.</summary>
@@ -37,9 +35,6 @@ internal interface IObjectStore
 /// <param name="Length">The size in bytes.</param>
 /// <param name="ETag">Changes when the object is replaced. Most stores use its MD5 hash in hex.</param>
 internal sealed record StoredObject(string Key, long Length, string ETag);
-
-/// <summary>The object store did not answer, or refused. This says nothing about what it holds.</summary>
-internal class ObjectStoreException(string message, Exception? cause = null) : BftException(message, cause);
 
 /// <summary>The store works, but does not allow this request. Asking again at once does not help.</summary>
 internal sealed class StoreRefusedException(string message, Exception? cause = null) : ObjectStoreException(message, cause);

@@ -20,7 +20,7 @@ internal sealed record TierOptions(
 
 /// <summary>Knows which journal segments are in the object store, and reads the ones that are only there (S4).</summary>
 /// <remarks>Thread-safe. <see cref="SegmentMover"/> moves the segments.</remarks>
-internal sealed class SegmentTier
+internal sealed class SegmentTier : ISegmentTier
 {
     /// <summary>The mover and the journal's thread both delete segments. Nobody holds this lock during a flush.</summary>
     private readonly Lock _lock = new();
@@ -112,7 +112,10 @@ internal sealed class SegmentTier
 
     public bool IsMissing(long segment) => _missing.Contains(segment);
 
-    /// <summary>Forgets the segments that the replayed journal does not need, and returns the evicted ones that it needs.</summary>
+    public bool IsEvicted(long segment) => _evicted.Contains(segment);
+
+    public long LengthOf(long segment) => _manifest.Segments.GetValueOrDefault(segment).Length;
+
     public IReadOnlyCollection<long> Attach(Predicate<long> isNeeded)
     {
         _evicted = [.. _manifest.Segments.Keys.Except(Disk.Segments())];
@@ -124,16 +127,13 @@ internal sealed class SegmentTier
         return _evicted;
     }
 
-    /// <summary>Reads a record of an evicted segment, and returns the number of bytes that it got.</summary>
-    /// <exception cref="DiskException">The object is missing.</exception>
-    /// <exception cref="ObjectStoreException">The store failed, or this thread may not wait for it.</exception>
     public int Read(JournalPosition record, Span<byte> destination) =>
         _plan.Pinned.ContainsKey(record.Segment) && PinnedRecords.TryRead(Disk, record, destination)
             ? destination.Length
             : Read(record.Segment, record.Offset, destination);
 
     /// <summary>Opens an evicted segment for reading.</summary>
-    public IDiskFile Open(long segment) => new ObjectFile(this, segment, _manifest.Segments.GetValueOrDefault(segment).Length);
+    public IDiskFile Open(long segment) => new ObjectFile(this, segment, LengthOf(segment));
 
     /// <summary>Runs a read that needs the store, without blocking the caller.</summary>
     public async Task<T> ReadLaterAsync<T>(Func<T> read)
@@ -252,7 +252,6 @@ internal sealed class SegmentTier
         }
     }
 
-    /// <summary>Lets the journal close a handle of the file that was deleted.</summary>
     public Action<long>? Restored { get; set; }
 
     private int Read(long segment, long offset, Span<byte> destination)

@@ -6,23 +6,15 @@ internal static class TierFiles
     /// <summary>Only the mover's thread writes files, so one name is enough.</summary>
     public const string Temporary = "tiering.tmp";
 
-    private const int NoSuchFile = 2;
-
-    public static void DeleteIfPresent(this IDisk disk, string name)
+    extension(Journal journal)
     {
-        try
-        {
-            disk.Delete(name);
-        }
-        catch (DiskException refused) when (refused.Errno == NoSuchFile)
-        {
-            // It is gone already.
-        }
+        /// <summary>The tier that the witness opened its journal with, or null without tiering.</summary>
+        public SegmentTier? Tier => (SegmentTier?)journal.SegmentTier;
     }
 
     /// <summary>Returns the numbers of the segments on the disk, lowest first.</summary>
     public static List<long> Segments(this IDisk disk) =>
         [.. disk.List().Select(name => SegmentName.TryParse(name, out long segment) ? segment : 0).Where(segment => segment > 0)];
 
-    public static DiskException Missing(string key) => new($"the object {key}", "read", NoSuchFile);
+    public static DiskException Missing(string key) => new($"the object {key}", "read", DiskExtensions.NoSuchFile);
 }

@@ -134,7 +134,7 @@ public sealed class WitnessJournal : IDisposable
         journal._paddingBytes = compaction.PaddingBytes(options.PaddingBytesMax);
         journal.MissingSegments = compaction.MissingSegments();
         journal.OnPurged(replay.PurgedBytes);
-        options.Tier?.Plan = TierPlan.Of(journal.Journal, store, wanted: []);
+        journal.Journal.Tier?.Plan = TierPlan.Of(journal.Journal, store, wanted: []);
         if (!replay.HasIdentity)
         {
             journal.Journal.Append((byte)WitnessRecordKind.Identity, WitnessRecords.Identity(committee.Cluster, self));
