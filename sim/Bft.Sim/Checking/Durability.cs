@@ -1,8 +1,10 @@
 using Bft.Crypto;
+using Bft.Node;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
+using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;
@@ -233,7 +235,7 @@ internal sealed class Durability : Checker
     private void CheckHeld(BatchRef batch, int by)
     {
         bool IsHeld(int witness) => !LacksTip(witness, batch.Stream, batch.Sequence.Value)
-            || (Facts.ContentsOf(witness) is { Store: var store } && store.TryFind(batch.Stream, out Storage.StreamLog? log)
+            || (Facts.ContentsOf(witness) is { Store: var store } && store.TryFind(batch.Stream, out StreamLog? log)
                 && log.RecordedAboveTip().Any(held => held.Reference == batch));
 
         if (!Enumerable.Range(0, Facts.Plan.AllWitnesses).Where(Facts.IsInCore).Any(IsHeld))

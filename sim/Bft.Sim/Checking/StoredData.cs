@@ -1,3 +1,4 @@
+using Bft.Node;
 using Bft.Protocol.Witnessing;
 using Bft.Storage;
 using Bft.Wire.Frames;

@@ -1,4 +1,5 @@
 using Bft.Crypto;
+using Bft.Node;
 using Bft.Protocol.Model;
 using Bft.Protocol.Witnessing;
 using Bft.Storage;
