@@ -4,6 +4,7 @@ using System.Globalization;
 using Bft.Client;
 using Bft.Cluster.Tests.Support;
 using Bft.Crypto;
+using Bft.Node;
 using Bft.Protocol;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;

@@ -18,7 +18,7 @@ public sealed class VisibleTypeTests
     [Fact]
     public void IntelliSense_shows_only_those_types_of_the_engine_that_a_user_needs()
     {
-        string[] engine = ["Bft.Crypto", "Bft.Protocol", "Bft.Storage", "Bft.Storage.S3", "Bft.Wire", "Bft.ServiceDefaults", "Bft.Node"];
+        string[] engine = ["Bft.Crypto", "Bft.Protocol", "Bft.Storage", "Bft.Wire", "Bft.ServiceDefaults", "Bft.Node"];
 
         IEnumerable<string> visible = engine.SelectMany(name => Assembly.Load(name).GetExportedTypes())
             .Where(type => !type.IsNested && type.GetCustomAttribute<EditorBrowsableAttribute>(inherit: false)?.State != EditorBrowsableState.Never)

@@ -45,7 +45,7 @@ public sealed class GapTests : ClusterTest
     {
         // Retention cannot tell which of two streams is older within one step of a witness's clock.
         await PublishAsync(Cluster.CreateBus("carol"), "gone with its stream");
-        await Task.Delay(TimeSpan.FromMilliseconds(2 * Storage.WitnessJournal.ClockStep), Limit);
+        await Task.Delay(TimeSpan.FromMilliseconds(2 * Node.WitnessJournal.ClockStep), Limit);
         await PublishAsync(Alice, "gone", "first");
         await (await Bob.Client.SubscribeAsync(Cut, new() { CursorName = "ledger" }, Limit)).DisposeAsync();
         Assert.Equal(["first"], await ReadAsync(Ledger));

@@ -26,7 +26,7 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
     [CheckoutFact]
     public void Each_library_has_a_description_a_licence_a_readme_symbols_and_XML_docs()
     {
-        foreach (string id in new[] { "Bft.Client", "Bft.Configuration", "Bft.Crypto", "Bft.Hosting", "Bft.Messaging", "Bft.Node", "Bft.Protocol", "Bft.ServiceDefaults", "Bft.Storage", "Bft.Storage.S3", "Bft.Testing", "Bft.Wire" })
+        foreach (string id in new[] { "Bft.Client", "Bft.Configuration", "Bft.Crypto", "Bft.Hosting", "Bft.Messaging", "Bft.Node", "Bft.Protocol", "Bft.ServiceDefaults", "Bft.Storage", "Bft.Testing", "Bft.Wire" })
         {
             using ZipArchive package = ZipFile.OpenRead(PackageOf(id));
             using ZipArchive symbols = ZipFile.OpenRead(Path.ChangeExtension(PackageOf(id), "snupkg"));

@@ -1,7 +1,7 @@
 using Bft.Crypto;
+using Bft.Node;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;

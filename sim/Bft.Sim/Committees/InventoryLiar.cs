@@ -1,8 +1,8 @@
 using Bft.Crypto;
+using Bft.Node;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;

@@ -1,4 +1,4 @@
-using Bft.Storage;
+using Bft.Node;
 
 namespace Bft.Sim;
 

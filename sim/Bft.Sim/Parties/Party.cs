@@ -1,3 +1,4 @@
+using Bft.Node;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Storage;

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Bft.Node;
 using Bft.Storage;
 
 namespace Bft.Sim;

@@ -1,7 +1,6 @@
 using Bft.Configuration;
 using Bft.Node;
 using Bft.Protocol.Model;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;

@@ -1,6 +1,5 @@
 using Bft.Node;
 using Bft.Protocol.Model;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Bft.Node;
 using Bft.Storage;
 
 namespace Bft.Sim;

@@ -1,10 +1,10 @@
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
+using Bft.Node;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Certifying;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 using Bft.Wire;
 using Bft.Wire.Frames;
 

@@ -1,5 +1,4 @@
 using Bft.Node;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;

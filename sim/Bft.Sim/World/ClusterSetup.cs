@@ -1,9 +1,9 @@
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Node;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Publishing;
-using Bft.Storage;
 
 namespace Bft.Sim;
 

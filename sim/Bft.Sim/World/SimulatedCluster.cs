@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Node;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;

@@ -3,7 +3,6 @@ using Bft.Cli.Clusters;
 using Bft.Cli.Output;
 using Bft.Node;
 using Bft.Protocol.Model;
-using Bft.Storage;
 
 namespace Bft.Cli.Witnesses;
 

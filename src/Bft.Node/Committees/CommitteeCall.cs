@@ -1,6 +1,5 @@
 using Bft.Configuration;
 using Bft.Protocol.Membership;
-using Bft.Storage;
 using Bft.Wire.Frames;
 using Grpc.Core;
 

@@ -1,7 +1,6 @@
 using Bft.Protocol.Membership;
 using Bft.Protocol.Roles;
 using Bft.Protocol.Witnessing;
-using Bft.Storage;
 
 namespace Bft.Node;
 

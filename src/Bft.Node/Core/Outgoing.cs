@@ -3,7 +3,6 @@ using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Node;

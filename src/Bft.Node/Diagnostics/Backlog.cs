@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Bft.Protocol.Model;
-using Bft.Storage;
 
 namespace Bft.Node;
 

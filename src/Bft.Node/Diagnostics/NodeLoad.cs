@@ -1,4 +1,3 @@
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Node;

@@ -2,7 +2,6 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Roles;
-using Bft.Storage;
 
 namespace Bft.Node;
 

@@ -3,7 +3,6 @@ using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Roles;
-using Bft.Storage;
 
 namespace Bft.Node;
 

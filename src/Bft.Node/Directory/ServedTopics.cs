@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Bft.Configuration;
 using Bft.Protocol.Model;
-using Bft.Storage;
 
 namespace Bft.Node;
 

@@ -5,7 +5,6 @@ using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Roles;
 using Bft.Storage;
-using Bft.Storage.S3;
 
 namespace Bft.Node;
 

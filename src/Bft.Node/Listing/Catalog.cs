@@ -3,7 +3,6 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 using Bft.Wire;
 using Bft.Wire.Frames;
 

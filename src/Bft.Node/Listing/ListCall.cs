@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Bft.Crypto;
 using Bft.Protocol.Model;
-using Bft.Storage;
 using Bft.Wire.Frames;
 using Grpc.Core;
 

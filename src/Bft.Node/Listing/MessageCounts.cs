@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 
 namespace Bft.Node;
 

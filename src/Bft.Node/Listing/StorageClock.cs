@@ -20,7 +20,7 @@ internal sealed class StorageClock
     /// <summary>The proven time is saved this often and at a stop, so a power cut makes batches seem newer by up to this much more.</summary>
     private const long SaveEveryMs = 600_000;
 
-    private const long Step = Storage.WitnessJournal.ClockStep;
+    private const long Step = WitnessJournal.ClockStep;
 
     private readonly IClockHost _host;
     private readonly Func<long> _steadyMs;
@@ -49,7 +49,7 @@ internal sealed class StorageClock
         Begin(_lookedAt, ProvenMs - _lookedAt);
     }
 
-    /// <inheritdoc cref="Storage.WitnessJournal.ClockMs"/>
+    /// <inheritdoc cref="WitnessJournal.ClockMs"/>
     public long SteadyMs => _steadyMs();
 
     private long ProvenMs => _origin + _host.MonotonicMs;

@@ -4,7 +4,6 @@ using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Node;

@@ -1,7 +1,6 @@
 using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 using Bft.Wire;
 using Bft.Wire.Frames;
 

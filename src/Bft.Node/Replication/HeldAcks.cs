@@ -1,6 +1,5 @@
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 
 namespace Bft.Node;
 

@@ -1,5 +1,4 @@
 using Bft.Crypto;
-using Bft.Storage;
 using Bft.Wire;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;

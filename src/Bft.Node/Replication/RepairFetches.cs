@@ -1,6 +1,5 @@
 using Bft.Crypto;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 using Bft.Wire.Dialing;
 using Microsoft.Extensions.Logging;
 

@@ -1,7 +1,6 @@
 using Bft.Protocol.Roles;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
-using Bft.Storage;
 
 namespace Bft.Node;
 

@@ -2,7 +2,6 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Node;

@@ -269,7 +269,7 @@ internal sealed class WitnessService(
                 // The change that ends the wait may take the right away, and the call ends only a moment later.
                 MayServe = () => session.Peer is not null || (MayServe(start.Topic) && identity.Cluster.MayRead(start.Topic, session.Client)),
             };
-            Subscription subscription = new(feed, watch.Signal, limits.HeartbeatInterval, writer);
+            SubscribeCall subscription = new(feed, watch.Signal, limits.HeartbeatInterval, writer);
             await CallRights.RunAsync(
                 identity, session, allowed => subscription.RunAsync(cancellationToken, allowed), cancellationToken,
                 start.Topic, watch.Signal.Set);

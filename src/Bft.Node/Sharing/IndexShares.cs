@@ -1,7 +1,6 @@
 using Bft.Configuration;
 using Bft.Protocol.Model;
 using Bft.Protocol.Witnessing;
-using Bft.Storage;
 
 namespace Bft.Node;
 

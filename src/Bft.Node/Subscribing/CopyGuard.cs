@@ -3,7 +3,6 @@ using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Node;

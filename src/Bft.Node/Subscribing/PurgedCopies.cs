@@ -1,7 +1,6 @@
 using Bft.Protocol;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Node;

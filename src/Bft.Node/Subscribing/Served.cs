@@ -1,5 +1,4 @@
 using Bft.Protocol.Model;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Node;

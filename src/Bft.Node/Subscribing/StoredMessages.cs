@@ -1,7 +1,6 @@
 using Bft.Protocol;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Node;

@@ -2,7 +2,6 @@ using System.Diagnostics.Metrics;
 using System.Security.Cryptography;
 using Bft.Protocol.Membership;
 using Bft.Storage;
-using Bft.Storage.S3;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;

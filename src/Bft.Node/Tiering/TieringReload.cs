@@ -1,6 +1,5 @@
 using Bft.Configuration;
 using Bft.Storage;
-using Bft.Storage.S3;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;

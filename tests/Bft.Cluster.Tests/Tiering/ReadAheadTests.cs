@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using Amazon.Runtime;
-using Bft.Storage;
-using Bft.Storage.S3;
+using Bft.Node;
 
 namespace Bft.Cluster.Tests.Tiering;
 

@@ -2,7 +2,6 @@ using Bft.Client;
 using Bft.Cluster.Tests.Support;
 using Bft.Node;
 using Bft.Storage;
-using Bft.Storage.S3;
 
 namespace Bft.Cluster.Tests.Tiering;
 

@@ -3,8 +3,8 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Bft.Cluster.Tests.Support;
 using Bft.Configuration;
+using Bft.Node;
 using Bft.Storage;
-using Bft.Storage.S3;
 
 namespace Bft.Cluster.Tests.Tiering;
 

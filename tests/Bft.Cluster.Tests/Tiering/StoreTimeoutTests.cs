@@ -2,8 +2,8 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Amazon.Runtime;
+using Bft.Node;
 using Bft.Storage;
-using Bft.Storage.S3;
 
 namespace Bft.Cluster.Tests.Tiering;
 

@@ -1,8 +1,7 @@
 using System.Security.Cryptography;
 using Bft.Client;
 using Bft.Cluster.Tests.Support;
-using Bft.Storage;
-using Bft.Storage.S3;
+using Bft.Node;
 using Bft.Wire.Frames;
 
 namespace Bft.Cluster.Tests.Tiering;

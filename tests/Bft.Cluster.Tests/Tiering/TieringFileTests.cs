@@ -1,5 +1,5 @@
 using Bft.Configuration;
-using Bft.Storage.S3;
+using Bft.Node;
 
 namespace Bft.Cluster.Tests.Tiering;
 

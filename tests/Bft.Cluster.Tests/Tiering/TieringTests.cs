@@ -1,7 +1,6 @@
 using Bft.Client;
 using Bft.Cluster.Tests.Support;
 using Bft.Node;
-using Bft.Storage;
 
 namespace Bft.Cluster.Tests.Tiering;
 

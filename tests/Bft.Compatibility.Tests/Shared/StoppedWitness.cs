@@ -1,5 +1,6 @@
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Node;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Roles;

@@ -1,4 +1,5 @@
 using Bft.Fuzz.Samples;
+using Bft.Node;
 using Bft.Storage;
 
 namespace Bft.Fuzz.Targets;

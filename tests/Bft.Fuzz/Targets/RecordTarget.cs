@@ -1,4 +1,5 @@
 using Bft.Fuzz.Samples;
+using Bft.Node;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;

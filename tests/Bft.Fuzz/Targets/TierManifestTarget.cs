@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using Bft.Fuzz.Samples;
+using Bft.Node;
 using Bft.Storage;
 
 namespace Bft.Fuzz.Targets;

@@ -1,5 +1,6 @@
 using Bft.Crypto;
 using Bft.Fuzz.Samples;
+using Bft.Node;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;

@@ -1,4 +1,5 @@
 using Bft.Crypto;
+using Bft.Node.Tests.Store;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
@@ -6,7 +7,6 @@ using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
 using Bft.Sim;
-using Bft.Storage.Tests;
 using Bft.Wire.Frames;
 
 namespace Bft.Node.Tests.Core;

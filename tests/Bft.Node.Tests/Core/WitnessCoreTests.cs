@@ -1,11 +1,11 @@
 using System.Diagnostics;
 using Bft.Crypto;
+using Bft.Node.Tests.Store;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Sim;
-using Bft.Storage.Tests;
 using Bft.Wire.Frames;
 
 namespace Bft.Node.Tests.Core;

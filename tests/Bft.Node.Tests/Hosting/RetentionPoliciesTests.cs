@@ -1,6 +1,5 @@
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Model;
-using Bft.Storage;
 
 namespace Bft.Node.Tests.Hosting;
 

@@ -1,12 +1,11 @@
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Node.Tests.Store;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;
-using Bft.Storage;
-using Bft.Storage.Tests;
 using Bft.Wire;
 using Bft.Wire.Frames;
 

@@ -6,7 +6,6 @@ using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 using Bft.Wire;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;

@@ -1,10 +1,10 @@
 using Bft.Crypto;
+using Bft.Node.Tests.Store;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;
-using Bft.Storage.Tests;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
 

@@ -1,5 +1,6 @@
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Node.Tests.Store;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
@@ -7,7 +8,6 @@ using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
 using Bft.Sim;
-using Bft.Storage.Tests;
 using Bft.Wire.Frames;
 
 namespace Bft.Node.Tests.Replication;

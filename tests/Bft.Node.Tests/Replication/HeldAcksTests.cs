@@ -1,8 +1,8 @@
+using Bft.Node.Tests.Store;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;
-using Bft.Storage.Tests;
 
 namespace Bft.Node.Tests.Replication;
 

@@ -1,12 +1,11 @@
 using System.Text;
 using Bft.Crypto;
+using Bft.Node.Tests.Store;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;
-using Bft.Storage;
-using Bft.Storage.Tests;
 
 namespace Bft.Node.Tests.Replication;
 

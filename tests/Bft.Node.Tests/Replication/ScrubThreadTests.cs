@@ -1,13 +1,12 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using Bft.Node.Tests.Store;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;
-using Bft.Storage;
-using Bft.Storage.Tests;
 
 namespace Bft.Node.Tests.Replication;
 

@@ -1,7 +1,6 @@
 using Bft.Crypto;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Model;
-using Bft.Storage;
 using Bft.Wire;
 using Bft.Wire.Frames;
 using Grpc.Core;

@@ -1,13 +1,13 @@
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Node.Tests.Sharing;
+using Bft.Node.Tests.Store;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;
-using Bft.Storage.Tests;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Bft.Node.Tests.Space;

@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Node.Tests.Store;
 using Bft.Node.Tests.Support;
 using Bft.Protocol;
 using Bft.Protocol.Certifying;
@@ -255,7 +256,7 @@ public sealed class StoreServingTests : IDisposable
         using CancellationTokenSource stop = new();
         Subscriber subscriber = new(Batches, stop);
 
-        await new Subscription(feed, new Signal(), heartbeat: TimeSpan.Zero, new RangeWriter<ISubscribeReply>(subscriber, LocalCluster.Patience)).RunAsync(stop.Token).WaitAsync(LocalCluster.Patience);
+        await new SubscribeCall(feed, new Signal(), heartbeat: TimeSpan.Zero, new RangeWriter<ISubscribeReply>(subscriber, LocalCluster.Patience)).RunAsync(stop.Token).WaitAsync(LocalCluster.Patience);
 
         Assert.InRange(subscriber.Frames.FindIndex(frame => frame is HeartbeatFrame), 0, subscriber.Frames.FindLastIndex(frame => frame is BodyFrame));
     }

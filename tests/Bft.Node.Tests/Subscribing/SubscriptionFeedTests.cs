@@ -1,11 +1,12 @@
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Node.Tests.Store;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;
-using Bft.Storage.Tests;
+using Bft.Storage;
 using Bft.Wire.Frames;
 using Grpc.Core;
 
@@ -101,7 +102,7 @@ public sealed class SubscriptionFeedTests : IDisposable
         Signal signal = new();
         using CancellationTokenSource over = new();
         List<ISubscribeReply> written = [];
-        Task serving = new Subscription(Feed(withBodies: true), signal, TimeSpan.FromHours(1), new RangeWriter<ISubscribeReply>(new Written(written), LocalCluster.Patience)).RunAsync(over.Token);
+        Task serving = new SubscribeCall(Feed(withBodies: true), signal, TimeSpan.FromHours(1), new RangeWriter<ISubscribeReply>(new Written(written), LocalCluster.Patience)).RunAsync(over.Token);
         long before = Timer.ActiveCount;
         for (int i = 0; i < 3000; i++)
         {

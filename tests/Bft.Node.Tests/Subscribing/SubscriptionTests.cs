@@ -1,10 +1,11 @@
+using Bft.Node.Tests.Store;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Certifying;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;
-using Bft.Storage.Tests;
+using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Node.Tests.Subscribing;
@@ -62,7 +63,7 @@ public sealed class SubscriptionTests
         ScriptedRequests<ISubscribeReply> reader = new(isReset: false);
         using CancellationTokenSource stop = new();
 
-        Task serving = new Subscription(feed, signal, heartbeat: TimeSpan.FromHours(1), new RangeWriter<ISubscribeReply>(reader, LocalCluster.Patience)).RunAsync(stop.Token);
+        Task serving = new SubscribeCall(feed, signal, heartbeat: TimeSpan.FromHours(1), new RangeWriter<ISubscribeReply>(reader, LocalCluster.Patience)).RunAsync(stop.Token);
 
         Assert.True(await reader.Written.WaitAsync(LocalCluster.Patience) is CertifiedFrame or BodyFrame);
         Assert.True(rounds > 1);

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using Bft.Protocol.Roles;
 
 namespace Bft.Storage.Tests;
 
@@ -38,14 +37,6 @@ internal static class JournalExtensions
     public static void Checkpoint(this Journal journal, Action<Journal> append)
     {
         JournalCommit commit = journal.SealCheckpoint(append);
-        commit.Perform();
-        journal.OnDurable(commit);
-    }
-
-    /// <summary>A checkpoint, durable, and what it gives back deleted.</summary>
-    public static void Checkpoint(this WitnessJournal journal, WitnessRole role)
-    {
-        JournalCommit commit = journal.SealCheckpoint(role);
         commit.Perform();
         journal.OnDurable(commit);
     }
