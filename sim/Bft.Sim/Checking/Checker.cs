@@ -6,7 +6,6 @@ using Bft.Protocol.Receiving;
 using Bft.Protocol.Roles;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;

@@ -4,7 +4,6 @@ using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;

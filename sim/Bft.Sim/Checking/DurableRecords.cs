@@ -2,7 +2,6 @@ using Bft.Node;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
-using Bft.Storage;
 
 namespace Bft.Sim;
 

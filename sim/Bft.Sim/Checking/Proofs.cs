@@ -2,7 +2,6 @@ using Bft.Node;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Witnessing;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;

@@ -1,7 +1,6 @@
 using Bft.Node;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Storage;
 
 namespace Bft.Sim;
 

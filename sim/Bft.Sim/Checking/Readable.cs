@@ -1,6 +1,5 @@
 using Bft.Node;
 using Bft.Protocol.Model;
-using Bft.Storage;
 
 namespace Bft.Sim;
 

@@ -3,7 +3,6 @@ using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
 using Bft.Protocol.Witnessing;
-using Bft.Storage;
 
 namespace Bft.Sim;
 

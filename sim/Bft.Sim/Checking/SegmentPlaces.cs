@@ -1,5 +1,4 @@
 using Bft.Node;
-using Bft.Storage;
 
 namespace Bft.Sim;
 

@@ -1,6 +1,5 @@
 using Bft.Node;
 using Bft.Protocol.Witnessing;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Sim;
