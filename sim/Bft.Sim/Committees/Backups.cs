@@ -85,7 +85,7 @@ internal sealed class Backups(SimulatedCluster cluster)
         _steps = 0;
         cluster.PauseFaults(IsMerging);
         Checker.OnRestored(restored.Epoch.Value, IsMerging, MembersOf(present).Where(IsReliable).Select(member => member.Id));
-        cluster.Checks.OfType<Proofs>().Single().OnRestored(MembersOf(present).Where(IsReliable).Select(member => member.Id));
+        cluster.Checks.OfType<Proofs>().SingleOrDefault()?.OnRestored(MembersOf(present).Where(IsReliable).Select(member => member.Id));
         RestartClients(ref lot);
         return restored;
     }
