@@ -66,7 +66,7 @@ internal sealed class WitnessDriver
     /// <summary>Sees the commits that are performed here before a checkpoint (S2), before anything follows from them: for those who check.</summary>
     public Action<JournalCommit>? Performed { get; init; }
 
-    /// <summary>S2: a checkpoint at the next tick that finds no commit under way, whether much was cut or not: for those who check.</summary>
+    /// <summary>S2: a checkpoint at the next tick that finds no commit under way, whether much was deleted or not: for those who check.</summary>
     public bool IsCheckpointWanted { get; set; }
 
     /// <summary>Sees what each input made the role decide, before any of it is performed: for checkers and metrics.</summary>

@@ -77,7 +77,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
         journal.Directory = () => _state.Save().Concat(_holds.Save().Concat(_consents.Save()).Select(part => part.Encode()));
         journal.Rules = cluster;
-        journal.SharedRetention = mayCut => Shares?.CutToShares(cluster(), mayCut, Promised) ?? [];
+        journal.SharedRetention = mayDelete => Shares?.CutToShares(cluster(), mayDelete, Promised) ?? [];
     }
 
     public StorageShares? Shares { get; init; }

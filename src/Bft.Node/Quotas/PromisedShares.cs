@@ -4,7 +4,7 @@ using Bft.Protocol.Model;
 
 namespace Bft.Node;
 
-/// <summary>A4: charges append-only topics to their owner's share. Nothing there can be cut, so a full share refuses publishers.</summary>
+/// <summary>A4: charges append-only topics to their owner's share. Nothing there can be deleted, so a full share refuses publishers.</summary>
 /// <remarks>Growth is counted as it is stored. Deletions and other settings show in the next measurement of all streams.</remarks>
 internal sealed class PromisedShares(BatchStore store, Func<ClusterFile> cluster)
 {

@@ -34,14 +34,14 @@ internal sealed class StorageShares(BatchStore store)
     public RetentionHolds Holds { get; set; } = new();
 
     /// <inheritdoc cref="SharedRetention"/>
-    public List<Cutting> CutToShares(ClusterFile cluster, Func<Cutting, bool> mayCut, PromisedShares? promised = null)
+    public List<DeletionPlan> CutToShares(ClusterFile cluster, Func<DeletionPlan, bool> mayDelete, PromisedShares? promised = null)
     {
-        List<Cutting> all = [];
+        List<DeletionPlan> all = [];
         ClusterDirectory directory = cluster.Directory;
         Func<StreamHeader, object?>[] bySender = [stream => directory.OrganisationOf(stream.Publisher), stream => stream.Publisher];
         if (store.ListOf(Keys)?.BodyBytes > BuiltInTopics.Keys.RetainBytes && IsBuiltInKeys(cluster, Keys))
         {
-            Fit([new CutOrder(Begin(store.StoredIn(Keys)), bySender)], BuiltInTopics.Keys.RetainBytes!.Value, mayCut);
+            Fit([new DeletionOrder(Begin(store.StoredIn(Keys)), bySender)], BuiltInTopics.Keys.RetainBytes!.Value, mayDelete);
         }
 
         Organisation[] limited = [.. directory.Organisations.Where(one => one.RetainBytes is not null && !cluster.IsWaiting(one.Name))];
@@ -63,23 +63,23 @@ internal sealed class StorageShares(BatchStore store)
             {
                 IEnumerable<StreamLog> logs =
                     topics[false].Where(topic => !directory.IsUndecided(topic.Topic)).SelectMany(topic => store.StoredIn(topic.Topic));
-                FitShare(Begin(logs.Concat(sent[one.Name])), one, cluster, mayCut, kept);
+                FitShare(Begin(logs.Concat(sent[one.Name])), one, cluster, mayDelete, kept);
             }
 
             // O1: the records of orders have a share of their own, so that they and the messages never push each other out.
             // The largest order loses first, so each keeps an equal part whatever happens in the others.
             if (topics[true].Sum(topic => topic.BodyBytes) > share)
             {
-                Cutting[] records = Begin(topics[true].SelectMany(topic => store.StoredIn(topic.Topic)));
-                Fit([new CutOrder(records, [stream => stream.Topic, .. bySender])], share, mayCut);
+                DeletionPlan[] records = Begin(topics[true].SelectMany(topic => store.StoredIn(topic.Topic)));
+                Fit([new DeletionOrder(records, [stream => stream.Topic, .. bySender])], share, mayDelete);
             }
         }
 
         return all;
 
-        Cutting[] Begin(IEnumerable<StreamLog> logs)
+        DeletionPlan[] Begin(IEnumerable<StreamLog> logs)
         {
-            Cutting[] streams = [.. logs.Select(log => new Cutting(log)).Where(mayCut)];
+            DeletionPlan[] streams = [.. logs.Select(log => new DeletionPlan(log)).Where(mayDelete)];
             all.AddRange(streams);
             return streams;
         }
@@ -183,22 +183,22 @@ internal sealed class StorageShares(BatchStore store)
         return long.MaxValue;
     }
 
-    private void FitShare(Cutting[] streams, Organisation owner, ClusterFile cluster, Func<Cutting, bool> mayCut, long kept)
+    private void FitShare(DeletionPlan[] streams, Organisation owner, ClusterFile cluster, Func<DeletionPlan, bool> mayDelete, long kept)
     {
         long share = owner.RetainBytes!.Value;
 #if PLANTED
         if (Planted.Is("guest-pushes-out-other-topics"))
         {
-            Fit([new CutOrder(streams, [stream => stream.Topic])], share, mayCut);
+            Fit([new DeletionOrder(streams, [stream => stream.Topic])], share, mayDelete);
             return;
         }
 #endif
         long left = share;
-        foreach (IGrouping<Account, Cutting> account in
+        foreach (IGrouping<Account, DeletionPlan> account in
             streams.GroupBy(stream => AccountOf(stream.Log.Header, owner, cluster)).OrderBy(account => account.Key))
         {
-            CutOrder[] ranks = RanksOf(account, owner, cluster);
-            Fit(ranks, account.Key == Account.UnknownKeys ? share : Math.Max(left - kept, share / ReserveDivisor), mayCut);
+            DeletionOrder[] ranks = RanksOf(account, owner, cluster);
+            Fit(ranks, account.Key == Account.UnknownKeys ? share : Math.Max(left - kept, share / ReserveDivisor), mayDelete);
             left -= ranks.Sum(rank => rank.Bytes);
         }
     }
@@ -226,20 +226,20 @@ internal sealed class StorageShares(BatchStore store)
         return isDeadLetter && cluster.Directory.Organisations.Count > 1 ? Account.DeadLetters : Account.Own;
     }
 
-    /// <summary>Cuts the first rank that is above its reserve, until all of them fit into so many bytes.</summary>
-    private static void Fit(CutOrder[] ranks, long bytes, Func<Cutting, bool> mayCut)
+    /// <summary>Deletes from the first rank that is above its reserve, until all of them fit into so many bytes.</summary>
+    private static void Fit(DeletionOrder[] ranks, long bytes, Func<DeletionPlan, bool> mayDelete)
     {
         long excess = ranks.Sum(rank => rank.Bytes) - bytes;
-        foreach (CutOrder rank in ranks)
+        foreach (DeletionOrder rank in ranks)
         {
             while (excess > 0 && rank.Bytes > bytes / ReserveDivisor)
             {
-                excess -= rank.CutOne(mayCut);
+                excess -= rank.DeleteOne(mayDelete);
             }
         }
     }
 
-    private CutOrder[] RanksOf(IEnumerable<Cutting> streams, Organisation owner, ClusterFile cluster)
+    private DeletionOrder[] RanksOf(IEnumerable<DeletionPlan> streams, Organisation owner, ClusterFile cluster)
     {
         ClusterDirectory directory = cluster.Directory;
         Func<StreamHeader, object?>[] levels =
@@ -250,7 +250,7 @@ internal sealed class StorageShares(BatchStore store)
             stream => stream.Topic,
         ];
         return [.. streams.GroupBy(stream => RankOf(stream.Log.Header)).OrderByDescending(rank => rank.Key)
-            .Select(rank => new CutOrder([.. rank], levels))];
+            .Select(rank => new DeletionOrder([.. rank], levels))];
 
         bool CountsBySender(StreamHeader stream) => BuiltInTopics.IsMail(stream.Topic.Name) || IsGuest(stream.Publisher, owner, directory);
 

@@ -197,7 +197,7 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
         }
     }
 
-    /// <summary>The stream of a part that is stored, and not cut meanwhile.</summary>
+    /// <summary>The stream of a part that is stored, and not deleted meanwhile.</summary>
     private StreamLog? Find(DamagedPart part) => store.TryFind(part.Stream, out StreamLog? log) && log.HasStatement(part.Sequence) ? log : null;
 
     private StreamLog? Find(RepairOrder order) => Find(new DamagedPart(order.Stream, order.To));

@@ -1,6 +1,6 @@
 namespace Bft.Node;
 
-/// <summary>Streams by the time at which the oldest was stored that may be cut of them. A stream stands here once at most, and no later than it should: what is cut only makes it younger.</summary>
+/// <summary>Streams by the time at which the oldest was stored that may be deleted of them. A stream stands here once at most, and no later than it should: what is deleted only makes it younger.</summary>
 /// <param name="bit">Of <see cref="StreamLog.Orders"/>, which says that a stream stands here.</param>
 internal sealed class AgeOrder(byte bit)
 {
@@ -13,7 +13,7 @@ internal sealed class AgeOrder(byte bit)
     public (StreamLog Log, long StoredAt)? Oldest => _streams.TryPeek(out _, out (long StoredAt, StreamLog Log) first) ? (first.Log, first.StoredAt) : null;
 
     /// <param name="log">Stands here already, or gets its place.</param>
-    /// <param name="storedAt">Null when nothing may be cut of it.</param>
+    /// <param name="storedAt">Null when nothing may be deleted of it.</param>
     public void Add(StreamLog log, long? storedAt)
     {
         if (storedAt is { } at && (log.Orders & bit) == 0)

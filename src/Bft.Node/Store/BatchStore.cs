@@ -254,16 +254,16 @@ internal sealed class BatchStore(int pageRows = 512)
         _publishers.Sort();
         Journal = journal;
 
-        // A checkpoint that a crash has cut short has no second copy, and the place of that may not be written yet.
+        // A checkpoint that a crash has interrupted has no second copy, and the place of that may not be written yet.
         Pages.Read = (at, bytes) => journal.IsDurable(at) ? journal.Read(at, bytes) : new JournalRead(JournalReadStatus.Dropped);
     }
 
     /// <summary>Reads a part of a stream.</summary>
-    /// <param name="position">Where it lay a moment ago; null when it was cut.</param>
+    /// <param name="position">Where it lay a moment ago; null when it was deleted.</param>
     /// <param name="now">Where it lies now.</param>
     /// <param name="destination">As long as the position says.</param>
     /// <param name="part">What it is; noted when it is damaged.</param>
-    /// <exception cref="StoreDamageException">The disk gave other bytes, or it is cut.</exception>
+    /// <exception cref="StoreDamageException">The disk gave other bytes, or it is deleted.</exception>
     internal void Read(JournalPosition? position, Func<JournalPosition?> now, Span<byte> destination, DamagedPart part)
     {
         Journal journal = Journal ?? throw new InvalidOperationException("The journal is not open yet.");

@@ -20,14 +20,14 @@ internal sealed class Compaction(BatchStore store, Journal journal)
 
     private Dictionary<long, LiveRecords> Live => field ??= store.Use.Measure(store.Streams);
 
-    /// <summary>About how many bytes retention has cut that still lie on the disk.</summary>
+    /// <summary>About how many bytes retention has deleted that still lie on the disk.</summary>
     /// <param name="segmentBytes">The size of a segment.</param>
     /// <param name="wasCompacted">Whether the journal was compacted at some time.</param>
-    public long CutBytes(long segmentBytes, bool wasCompacted)
+    public long DeletedBytes(long segmentBytes, bool wasCompacted)
     {
         long bytes = store.Streams.Sum(log => log.Index.BodyBytes(log.FirstKept, log.Floor));
 
-        // The index has forgotten where moved batches were, and those whose history was cut.
+        // The index has forgotten where moved batches were, and those whose history was deleted.
         return wasCompacted || store.Streams.Any(log => !log.FirstKept.IsFirst) ? bytes + UnusedBytes(segmentBytes) : bytes;
     }
 
@@ -88,7 +88,7 @@ internal sealed class Compaction(BatchStore store, Journal journal)
     /// <summary>Moves what lies in segments that hold little, those that hold least first, a part of it at a time: whoever is served waits meanwhile. Durable when it returns.</summary>
     /// <returns>Whether there is more to move.</returns>
     /// <remarks>
-    /// Half-empty ones with large records are moved when too much of all is unused, and no sooner: retention cuts its way
+    /// Half-empty ones with large records are moved when too much of all is unused, and no sooner: retention works its way
     /// through them, and soon has most of them whole.
     /// </remarks>
     public bool Run(long segmentBytes)

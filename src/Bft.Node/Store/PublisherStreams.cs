@@ -4,7 +4,7 @@ using Bft.Protocol.Model;
 namespace Bft.Node;
 
 /// <summary>All streams by publisher, topic and incarnation: those of one publisher in one topic are found without looking at the others (P7). For the thread that owns the journal.</summary>
-/// <remarks>Cut into parts by publisher: a newcomer moves those of its part alone. While a journal is replayed nothing is in order: streams come by their ids.</remarks>
+/// <remarks>Divided into parts by publisher: a newcomer moves those of its part alone. While a journal is replayed nothing is in order: streams come by their ids.</remarks>
 internal sealed class PublisherStreams
 {
     private const int Parts = 256;

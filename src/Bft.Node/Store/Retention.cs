@@ -7,10 +7,10 @@ namespace Bft.Node;
 /// <param name="Floor">The lowest slot whose body stays.</param>
 /// <param name="First">The lowest slot whose statement stays.</param>
 /// <param name="Bytes">What that gives back, about.</param>
-internal readonly record struct Cut(StreamLog Log, Sequence Floor, Sequence First, long Bytes);
+internal readonly record struct Deletion(StreamLog Log, Sequence Floor, Sequence First, long Bytes);
 
-/// <summary>S2: decides what is cut, by bytes and age per topic; whole certified ranges, the oldest first.</summary>
-/// <remarks>It costs what was stored and what is cut, however many streams there are; only a topic's streams are put in order when it first keeps less than all: at the start, mostly.</remarks>
+/// <summary>S2: decides what is deleted, by bytes and age per topic; whole certified ranges, the oldest first.</summary>
+/// <remarks>It costs what was stored and what is deleted, however many streams there are; only a topic's streams are put in order when it first keeps less than all: at the start, mostly.</remarks>
 internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> policyOf)
 {
     /// <summary>Topics that are looked at though nothing was stored there: in turn, for what is old by now and for policies that changed.</summary>
@@ -30,7 +30,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
     /// <summary>The shortest age limit that stored data was still approaching at the last look. Null if there was none.</summary>
     public TimeSpan? ShortestRunningAge { get; private set; }
 
-    public PendingCuts Pending { get; } = new(store, policyOf);
+    public PendingDeletions Pending { get; } = new(store, policyOf);
 
     public bool Limits(Topic topic) => policyOf(topic)?.MayDelete != false;
 
@@ -46,13 +46,13 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         }
     }
 
-    /// <param name="now">The steady clock that certificates were stored by: a jump of the host's clock cuts nothing.</param>
+    /// <param name="now">The steady clock that certificates were stored by: a jump of the host's clock deletes nothing.</param>
     /// <param name="replicatedEnd">The slot of a stream from which everything stays, because the peers may not have it yet.</param>
     /// <param name="rules">The same object as last time if no policy has changed since; null if that is not known.</param>
     /// <returns>To be planned before the next look.</returns>
-    public List<Cut> Decide(long now, Func<StreamId, Sequence> replicatedEnd, object? rules = null)
+    public List<Deletion> Decide(long now, Func<StreamId, Sequence> replicatedEnd, object? rules = null)
     {
-        List<Cut> cuts = [];
+        List<Deletion> deletions = [];
         _looks++;
         ShortestRunningAge = null;
         if (rules != _rules)
@@ -66,7 +66,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
 
         foreach (TopicStreams topic in store.TakeTouched())
         {
-            Decide(topic, now, replicatedEnd, cuts);
+            Decide(topic, now, replicatedEnd, deletions);
             NoteAge(topic);
         }
 
@@ -76,17 +76,17 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
             TopicStreams topic = store.Topics[_turn];
             if (rules is null || now > topic.QuietUntil)
             {
-                Decide(topic, now, replicatedEnd, cuts);
+                Decide(topic, now, replicatedEnd, deletions);
             }
 
             NoteAge(topic);
         }
 
-        return cuts;
+        return deletions;
     }
 
-    /// <summary>D8: call it once the topics' own cuts are planned, so that no bytes count which those delete anyway.</summary>
-    public List<Cut> DecideShared(SharedRetention? shared, long now, Func<StreamId, Sequence> replicatedEnd)
+    /// <summary>D8: call it once the topics' own deletions are planned, so that no bytes count which those delete anyway.</summary>
+    public List<Deletion> DecideShared(SharedRetention? shared, long now, Func<StreamId, Sequence> replicatedEnd)
     {
         if (shared is null || now < _sharedDue)
         {
@@ -94,22 +94,22 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         }
 
         _sharedDue = now + SharedPauseMs;
-        List<Cutting> streams = shared(stream => stream.OldestAt is not null && !MustWaitForPeers(stream, replicatedEnd)
+        List<DeletionPlan> streams = shared(stream => stream.OldestAt is not null && !MustWaitForPeers(stream, replicatedEnd)
             && !policyOf(stream.Log.Header.Topic).IsNeeded(stream.Log, stream.BodiesEnd));
-        streams.RemoveAll(stream => stream.Cut.Bytes == 0);
-        foreach (Cutting stream in streams)
+        streams.RemoveAll(stream => stream.Deletion.Bytes == 0);
+        foreach (DeletionPlan stream in streams)
         {
             TopicStreams? topic = store.ListOf(stream.Log.Header.Topic);
             topic?.History?.Add(stream.Log, stream.HistoryAt);
             topic?.QuietUntil = long.MinValue;
         }
 
-        return streams.ConvertAll(stream => stream.Cut);
+        return streams.ConvertAll(stream => stream.Deletion);
     }
 
-    private void Decide(TopicStreams topic, long now, Func<StreamId, Sequence> replicatedEnd, List<Cut> cuts)
+    private void Decide(TopicStreams topic, long now, Func<StreamId, Sequence> replicatedEnd, List<Deletion> deletions)
     {
-        // Twice in one look would cut twice: nothing is planned yet.
+        // Twice in one look would delete twice: nothing is planned yet.
         if (topic.Look == _looks)
         {
             return;
@@ -135,24 +135,24 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         }
 
         topic.Order();
-        OrderedDictionary<StreamId, Cutting> streams = [];
+        OrderedDictionary<StreamId, DeletionPlan> streams = [];
         foreach (ByteLimit limit in policy.Limits ?? [new ByteLimit(policy.Bytes)])
         {
-            CutBodies(topic, limit, policy, now, replicatedEnd, streams);
+            DeleteBodies(topic, limit, policy, now, replicatedEnd, streams);
         }
 
-        foreach (Cutting stream in streams.Values)
+        foreach (DeletionPlan stream in streams.Values)
         {
             topic.History!.Add(stream.Log, stream.HistoryAt);
         }
 
         while (topic.History!.Oldest is var (log, at) && IsOver(LateHistoryAge(policy), at, now))
         {
-            Cutting stream = CuttingOf(log, streams);
+            DeletionPlan stream = PlanOf(log, streams);
             Sequence end = replicatedEnd(log.Header.Id);
             while (IsOver(policy.HistoryAge, stream.HistoryAt, now) && (stream.HistoryEnd <= end || stream.IsHistoryDamaged(store.Damages)))
             {
-                stream.CutHistory();
+                stream.DeleteHistory();
             }
 
             // A stream that waits for the peers comes up again after a sixteenth of the age.
@@ -161,7 +161,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         }
 
         topic.Settle();
-        cuts.AddRange(streams.Values.Select(stream => stream.Cut).Where(cut => cut.Bytes > 0));
+        deletions.AddRange(streams.Values.Select(stream => stream.Deletion).Where(deletion => deletion.Bytes > 0));
     }
 
     /// <summary>Returns when the oldest bodies and the oldest history without bodies were stored, or earlier times.</summary>
@@ -173,7 +173,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
             return (topic.Bodies!.Oldest?.StoredAt, topic.History!.Oldest?.StoredAt);
         }
 
-        Cutting[] streams = [.. Enumerable.Range(0, (int)topic.Count).Select(place => new Cutting(topic[place]))];
+        DeletionPlan[] streams = [.. Enumerable.Range(0, (int)topic.Count).Select(place => new DeletionPlan(topic[place]))];
         return (streams.Min(stream => stream.OldestAt), streams.Min(stream => stream.HistoryAt));
     }
 
@@ -188,21 +188,21 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         }
     }
 
-    private void CutBodies(
+    private void DeleteBodies(
         TopicStreams topic, ByteLimit limit, RetentionPolicy policy, long now, Func<StreamId, Sequence> replicatedEnd,
-        OrderedDictionary<StreamId, Cutting> streams)
+        OrderedDictionary<StreamId, DeletionPlan> streams)
     {
         TimeSpan? age = policy.Age;
         bool IsCounted(StreamLog log) => limit.Only?.Contains(log.Header.Publisher) != false;
         long bytes = limit.Only is null
             ? topic.BodyBytes
             : store.StoredIn(topic.Topic).Where(IsCounted).Sum(log => log.BodyBytes);
-        bytes -= streams.Values.Where(cut => IsCounted(cut.Log)).Sum(cut => cut.Log.BodyBytes - cut.BodyBytes);
-        List<Cutting> waiting = [];
+        bytes -= streams.Values.Where(plan => IsCounted(plan.Log)).Sum(plan => plan.Log.BodyBytes - plan.BodyBytes);
+        List<DeletionPlan> waiting = [];
         while (topic.Bodies!.Oldest is var (log, at) && (bytes > limit.Bytes || IsOver(age, at, now)))
         {
-            // It may stand where it was before a floor was accepted (S3), or a shared limit has cut it.
-            Cutting stream = CuttingOf(log, streams);
+            // It may stand where it was before a floor was accepted (S3), or a shared limit has shortened it.
+            DeletionPlan stream = PlanOf(log, streams);
             if (stream.OldestAt != at)
             {
                 topic.Bodies.MoveOldest(stream.OldestAt);
@@ -225,7 +225,7 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
             }
             else
             {
-                long freed = stream.CutRange();
+                long freed = stream.DeleteRange();
                 bytes -= IsCounted(log) ? freed : 0;
                 topic.Bodies.MoveOldest(stream.OldestAt);
             }
@@ -234,22 +234,22 @@ internal sealed class Retention(BatchStore store, Func<Topic, RetentionPolicy> p
         waiting.ForEach(stream => topic.Bodies.Add(stream.Log, stream.OldestAt));
     }
 
-    private bool MustWaitForPeers(Cutting stream, Func<StreamId, Sequence> replicatedEnd) =>
+    private bool MustWaitForPeers(DeletionPlan stream, Func<StreamId, Sequence> replicatedEnd) =>
 #if PLANTED
         !Crypto.Planted.Is("retention-deletes-only-copy") &&
 #endif
         stream.BodiesEnd > replicatedEnd(stream.Log.Header.Id) && !stream.AreBodiesDamaged(store.Damages);
 
-    /// <summary>Each cut of statements makes a stream's whole index anew: a sixteenth of them goes at once, not a few each second.</summary>
+    /// <summary>Each deletion of statements makes a stream's whole index anew: a sixteenth of them goes at once, not a few each second.</summary>
     private static TimeSpan? LateHistoryAge(RetentionPolicy policy) => policy.HistoryAge * (17.0 / 16);
 
     private static bool IsOver(TimeSpan? age, long? storedAt, long now) => age is { } most && now - storedAt > most.TotalMilliseconds;
 
-    private static Cutting CuttingOf(StreamLog log, OrderedDictionary<StreamId, Cutting> streams)
+    private static DeletionPlan PlanOf(StreamLog log, OrderedDictionary<StreamId, DeletionPlan> streams)
     {
-        if (!streams.TryGetValue(log.Header.Id, out Cutting? stream))
+        if (!streams.TryGetValue(log.Header.Id, out DeletionPlan? stream))
         {
-            streams.Add(log.Header.Id, stream = new Cutting(log));
+            streams.Add(log.Header.Id, stream = new DeletionPlan(log));
         }
 
         return stream;

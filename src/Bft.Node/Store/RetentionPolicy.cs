@@ -21,7 +21,7 @@ internal sealed record RetentionPolicy
     /// <summary>How long statements and certificates are kept after their bodies went; at least <see cref="Age"/>. They go in parts, up to a sixteenth of it later. <value>Default: for ever.</value></summary>
     public TimeSpan? HistoryAge { get; init; }
 
-    /// <summary>A3: makes a policy differ from the one before a promise, even if that kept everything and only a share cut it.</summary>
+    /// <summary>A3: makes a policy differ from the one before a promise, even if that kept everything and only a share deleted from it.</summary>
     internal bool IsPromised { get; init; }
 
     /// <summary>U3: nothing is deleted that one of these may need.</summary>
@@ -55,9 +55,9 @@ internal sealed record RetentionPolicy
 
 /// <summary>A limit on the bodies in one topic.</summary>
 /// <param name="Bytes">The most bytes, or null for any number.</param>
-/// <param name="Only">The publishers whose streams are counted and cut, or null for all.</param>
+/// <param name="Only">The publishers whose streams are counted and deleted, or null for all.</param>
 internal sealed record ByteLimit(long? Bytes, IReadOnlySet<PublicKey>? Only = null);
 
-/// <summary>D8: applies the limits that span topics, and returns the streams that it may have cut.</summary>
+/// <summary>D8: applies the limits that span topics, and returns the streams that it may have shortened.</summary>
 /// <remarks>It is given a function that tells whether a stream's oldest range may go.</remarks>
-internal delegate List<Cutting> SharedRetention(Func<Cutting, bool> mayCut);
+internal delegate List<DeletionPlan> SharedRetention(Func<DeletionPlan, bool> mayDelete);

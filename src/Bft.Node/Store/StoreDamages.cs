@@ -74,7 +74,7 @@ internal sealed class StoreDamages
         }
     }
 
-    /// <summary>It is cut, or comes again with the next commit.</summary>
+    /// <summary>It is deleted, or comes again with the next commit.</summary>
     public void Remove(DamagedPart part)
     {
         lock (_lock)
@@ -112,7 +112,7 @@ internal sealed class StoreDamages
     }
 }
 
-/// <summary>What is stored reads back wrong, or was cut meanwhile. It is not served; peers have it too.</summary>
+/// <summary>What is stored reads back wrong, or was deleted meanwhile. It is not served; peers have it too.</summary>
 internal sealed class StoreDamageException : BftException
 {
     public StoreDamageException(StreamId stream, JournalRead read)

@@ -12,7 +12,7 @@ namespace Bft.Node;
 /// <para>Three stretches (S2): below <see cref="FirstKept"/> nothing is left, below <see cref="Floor"/> statements and certificates, from there bodies too.</para>
 /// <para>A stream that a restore has closed may also have holes (B4), in which it lacks the bodies or the whole slots.</para>
 /// <para>Any thread reads; the thread that owns the journal writes. A reader never sees a slot before its certificate. What it reads may be moved or
-/// cut meanwhile: then it reads where it lies now, or learns that it is gone, and never gets other bytes.</para>
+/// deleted meanwhile: then it reads where it lies now, or learns that it is gone, and never gets other bytes.</para>
 /// </remarks>
 internal sealed class StreamLog : IOfStream
 {
@@ -205,7 +205,7 @@ internal sealed class StreamLog : IOfStream
     }
 
     /// <param name="sequence">From <see cref="FirstKept"/> to below <see cref="End"/>.</param>
-    /// <exception cref="StoreDamageException">The disk gave other bytes, or the slot is cut.</exception>
+    /// <exception cref="StoreDamageException">The disk gave other bytes, or the slot is deleted.</exception>
     public SignedStatement ReadStatement(Sequence sequence)
     {
         byte[] bytes = new byte[_statementLength];
@@ -219,7 +219,7 @@ internal sealed class StreamLog : IOfStream
 
     /// <param name="sequence">From <see cref="Floor"/> to below <see cref="End"/>.</param>
     /// <param name="destination">Of the length that <see cref="BodyLength"/> gave.</param>
-    /// <exception cref="StoreDamageException">The disk gave other bytes, or the body is cut.</exception>
+    /// <exception cref="StoreDamageException">The disk gave other bytes, or the body is deleted.</exception>
     public void ReadBody(Sequence sequence, Span<byte> destination)
     {
         JournalPosition? Place() => NextBody(sequence) == sequence ? SlotAt(sequence)?.Body(_statementLength) : null;
@@ -356,7 +356,7 @@ internal sealed class StreamLog : IOfStream
         return at == 0 ? index.First : new Sequence(Math.Max(index.First.Value, index.Certificates[at - 1].Top + 1));
     }
 
-    /// <summary>A slot was damaged, and lies here now; what is cut stays so.</summary>
+    /// <summary>A slot was damaged, and lies here now; what is deleted stays so.</summary>
     internal void Mend(Sequence sequence, StoredSlot slot)
     {
         StreamIndex index = _index;
@@ -496,7 +496,7 @@ internal sealed class StreamLog : IOfStream
     }
 
     /// <summary>S2: what is planned is durable.</summary>
-    internal void Cut(Sequence floor, Sequence first)
+    internal void DeleteBelow(Sequence floor, Sequence first)
     {
         Volatile.Write(ref _floor, Math.Max((long)floor.Value, Volatile.Read(ref _floor)));
         if (first > FirstKept)
@@ -506,14 +506,14 @@ internal sealed class StreamLog : IOfStream
         }
     }
 
-    /// <summary>S2: a cut is replayed.</summary>
+    /// <summary>S2: a deletion is replayed.</summary>
     internal void Replay(Sequence floor, Sequence first)
     {
         Skip(floor);
 
-        // A jump (S3) may stand before a cut that was decided without it.
+        // A jump (S3) may stand before a deletion that was decided without it.
         Planned = Planned with { First = first > Planned.First ? first : Planned.First };
-        Cut(Planned.Floor, Planned.First);
+        DeleteBelow(Planned.Floor, Planned.First);
     }
 
     /// <summary>S2: a stream of a checkpoint is replayed: this is where everything lies.</summary>

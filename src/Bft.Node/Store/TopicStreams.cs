@@ -84,7 +84,7 @@ internal sealed class TopicStreams
         }
     }
 
-    /// <summary>A stream's tip rose: it is news for who reads, and what may be cut of it is new perhaps.</summary>
+    /// <summary>A stream's tip rose: it is news for who reads, and what may be deleted of it is new perhaps.</summary>
     public void OnStored(StreamLog log)
     {
         if (Count > FewMax)
@@ -99,7 +99,7 @@ internal sealed class TopicStreams
 
         if (Bodies is not null)
         {
-            Cutting stream = new(log);
+            DeletionPlan stream = new(log);
             Bodies.Add(log, stream.OldestAt);
             History!.Add(log, stream.HistoryAt);
         }

@@ -26,12 +26,12 @@ internal sealed class WitnessJournal : IDisposable
     private SteadyClock _clock;
     private readonly Retention? _retention;
     private readonly List<byte[]> _evidence; // bound: one per offender, and stream of an offender
-    private readonly Queue<(ulong Mark, Cut Cut)> _cuts = new(); // bound: two per stream
+    private readonly Queue<(ulong Mark, Deletion Deletion)> _deletions = new(); // bound: two per stream
     private readonly Queue<(ulong Mark, Action Apply)> _mended = new(); // bound: what is appended and not durable
     private long _clockRecorded;
     private long _looked;
     private long _storedSinceLook;
-    private long _cutBytes;
+    private long _deletedBytes;
     private long _paddingBytes;
     private long _purgedBytes;
     private int _compactingCheckpoints; // that are still due
@@ -66,7 +66,7 @@ internal sealed class WitnessJournal : IDisposable
         IsNew = !replay.HasIdentity;
     }
 
-    /// <summary>The start found, and cut, a tail that was never durable (W9).</summary>
+    /// <summary>The start found, and truncated, a tail that was never durable (W9).</summary>
     public bool WasTailCut => Journal.WasTailCut;
 
     /// <summary>S2: pages of indexes that the start read instead of records.</summary>
@@ -81,7 +81,7 @@ internal sealed class WitnessJournal : IDisposable
     /// <summary>Offenders proven in the records replayed and appended.</summary>
     public long EvidenceCount => Volatile.Read(ref _evidenceCount);
 
-    /// <summary>S2: a start would replay nearly a segment (a little less: or the next one would be begun for a commit or two); or enough was cut that a checkpoint gives back more than it costs; or a copy of the last one is damaged. Seal one when all is durable.</summary>
+    /// <summary>S2: a start would replay nearly a segment (a little less: or the next one would be begun for a commit or two); or enough was deleted that a checkpoint gives back more than it costs; or a copy of the last one is damaged. Seal one when all is durable.</summary>
     public bool IsCheckpointDue => Journal.IsTwinMissing || _isCopyLost || _store.Pages.HasLostCopy
         || Journal.BytesSinceCheckpoint >= Math.Max(_segmentBytes - (_segmentBytes / 16), 8 * Journal.CheckpointBytes)
         || IsCompactionDue || Journal.Tier?.HasArrivals == true;
@@ -99,7 +99,7 @@ internal sealed class WitnessJournal : IDisposable
         && _retention?.Pending.IsEmpty != false && !IsCheckpointDue;
 
     private bool IsCompactionDue => _compactingCheckpoints > 0
-        || _cutBytes >= Math.Max(_segmentBytes, 2 * Journal.CheckpointBytes)
+        || _deletedBytes >= Math.Max(_segmentBytes, 2 * Journal.CheckpointBytes)
         || _paddingBytes >= Math.Max(_paddingBytesMax, 4 * Journal.CheckpointBytes);
 
     /// <summary>Opens or creates the journal of a directory; its records rebuild the role and the store (W9).</summary>
@@ -110,7 +110,7 @@ internal sealed class WitnessJournal : IDisposable
     /// <param name="scheme">For evidence.</param>
     /// <param name="role">Empty.</param>
     /// <param name="store">Empty.</param>
-    /// <param name="retention">S2: what is cut, by topic. Default: nothing.</param>
+    /// <param name="retention">S2: what is deleted, by topic. Default: nothing.</param>
     /// <exception cref="ForeignJournalException">The journal is another cluster's or another witness's.</exception>
     /// <exception cref="JournalDamageException">Records that were durable are lost, or contradict each other.</exception>
     /// <exception cref="JournalMismatchException">A file of another journal, or of another format version.</exception>
@@ -128,9 +128,9 @@ internal sealed class WitnessJournal : IDisposable
         store.Attach(journal.Journal);
         journal._retention?.Start();
 
-        // Otherwise a witness that restarts before it has cut a whole segment would never give the space back.
+        // Otherwise a witness that restarts before it has deleted a whole segment would never give the space back.
         Compaction compaction = new(store, journal.Journal);
-        journal._cutBytes = compaction.CutBytes(options.SegmentBytes, wasCompacted: !journal._hasAll || store.HasPurges);
+        journal._deletedBytes = compaction.DeletedBytes(options.SegmentBytes, wasCompacted: !journal._hasAll || store.HasPurges);
         journal._paddingBytes = compaction.PaddingBytes(options.PaddingBytesMax);
         journal.MissingSegments = compaction.MissingSegments();
         journal.OnPurged(replay.PurgedBytes);
@@ -176,7 +176,7 @@ internal sealed class WitnessJournal : IDisposable
                 break;
             case ForgottenRecord forgotten:
                 Journal.Append((byte)WitnessRecordKind.Forgotten, WitnessRecords.Stream(forgotten.Stream));
-                _cutBytes += _store.Forget(forgotten.Stream);
+                _deletedBytes += _store.Forget(forgotten.Stream);
                 break;
             case PurgeRecord purge:
                 Journal.Append((byte)WitnessRecordKind.Purge, HeadOf(record).Head);
@@ -201,7 +201,7 @@ internal sealed class WitnessJournal : IDisposable
                 Journal.Append((byte)kind, of);
 
                 // Each release record replaces the one before, and a key can write them without any batch.
-                _cutBytes += record is ReleaseRecord release && HasRetention(release.Header.Topic) ? of.Length : 0;
+                _deletedBytes += record is ReleaseRecord release && HasRetention(release.Header.Topic) ? of.Length : 0;
                 break;
         }
     }
@@ -272,7 +272,7 @@ internal sealed class WitnessJournal : IDisposable
     public void OnTick(long now, Func<StreamId, Sequence> replicatedEnd)
     {
         _clock.OnTick(now);
-        CutWhatIsDurable();
+        ApplyDurableDeletions();
         if (_isDeletionDue)
         {
             // Segments that were given up are deleted by the next commit, which a quiet witness would never make.
@@ -340,7 +340,7 @@ internal sealed class WitnessJournal : IDisposable
         }
     }
 
-    /// <summary>S2: makes the commit of a checkpoint, to be performed like any other. Once something was cut it first moves what nearly empty segments still hold, a little at a time: synchronous.</summary>
+    /// <summary>S2: makes the commit of a checkpoint, to be performed like any other. Once something was deleted it first moves what nearly empty segments still hold, a little at a time: synchronous.</summary>
     /// <param name="role">All of whose records are durable, and it knows.</param>
     /// <exception cref="InvalidOperationException">Records wait, or a commit is not durable yet.</exception>
     /// <exception cref="DiskException">The journal is poisoned; what was durable is.</exception>
@@ -352,14 +352,14 @@ internal sealed class WitnessJournal : IDisposable
             throw new InvalidOperationException("Some records are pending. Make them durable first.");
         }
 
-        CutWhatIsDurable();
+        ApplyDurableDeletions();
         _store.DropStoredReservations();
         Compaction compaction = new(_store, Journal);
         Journal.Tier?.HasArrivals = false;
         _hasAll &= !IsCompactionDue;
         if (!_hasAll && !(ScarceBytes is { } free ? compaction.Reclaim(_segmentBytes, free) : compaction.Run(_segmentBytes)))
         {
-            _cutBytes = 0;
+            _deletedBytes = 0;
             _paddingBytes = 0;
         }
 
@@ -386,7 +386,7 @@ internal sealed class WitnessJournal : IDisposable
         _paddingBytes += Math.Max(0, BlockHeader.Alignment - commit.Bytes);
         _sealedPages.ForEach(static page => page.Unpin());
         _sealedPages.Clear();
-        CutWhatIsDurable(); // first: what is mended below a floor has no body, and must not be read as if it had an empty one
+        ApplyDurableDeletions(); // first: what is mended below a floor has no body, and must not be read as if it had an empty one
         while (_mended.TryPeek(out (ulong Mark, Action Apply) next) && next.Mark <= commit.Mark)
         {
             _mended.Dequeue();
@@ -406,13 +406,13 @@ internal sealed class WitnessJournal : IDisposable
 
     public void Dispose() => Journal.Dispose();
 
-    /// <summary>U2: each position replaces the one before, so its bytes count as cut.</summary>
+    /// <summary>U2: each position replaces the one before, so its bytes count as deleted.</summary>
     internal void AppendDone(StreamLog log)
     {
         foreach (byte[] head in log.Done.Select(position => position.Encode(log.Header.Id)))
         {
             Journal.Append((byte)WitnessRecordKind.Done, head);
-            _cutBytes += head.Length;
+            _deletedBytes += head.Length;
         }
     }
 
@@ -426,7 +426,7 @@ internal sealed class WitnessJournal : IDisposable
     /// </summary>
     private void OnPurged(long bytes)
     {
-        _cutBytes += bytes;
+        _deletedBytes += bytes;
         _purgedBytes += bytes;
         if (_purgedBytes >= Math.Max(_segmentBytes / 64, 4 * Journal.CheckpointBytes))
         {
@@ -522,20 +522,20 @@ internal sealed class WitnessJournal : IDisposable
         Journal.Append((byte)WitnessRecordKind.Clock, CheckpointRecords.Number(_clockRecorded));
     }
 
-    /// <summary>A floor is shown when its record is durable: what was cut does not come back with a restart.</summary>
-    private void CutWhatIsDurable()
+    /// <summary>A floor is shown when its record is durable: what was deleted does not come back with a restart.</summary>
+    private void ApplyDurableDeletions()
     {
-        while (_cuts.TryPeek(out (ulong Mark, Cut Cut) next) && next.Mark <= Journal.DurableMark)
+        while (_deletions.TryPeek(out (ulong Mark, Deletion Deletion) next) && next.Mark <= Journal.DurableMark)
         {
-            _cuts.Dequeue();
-            next.Cut.Log.Cut(next.Cut.Floor, next.Cut.First);
+            _deletions.Dequeue();
+            next.Deletion.Log.DeleteBelow(next.Deletion.Floor, next.Deletion.First);
         }
     }
 
-    /// <summary>A3: adds cuts to those that wait, and plans all if the barrier is open. Returns false if any are left.</summary>
-    private bool TryPlan(List<Cut> chosen)
+    /// <summary>A3: adds deletions to those that wait, and plans all if the barrier is open. Returns false if any are left.</summary>
+    private bool TryPlan(List<Deletion> chosen)
     {
-        PendingCuts pending = _retention!.Pending;
+        PendingDeletions pending = _retention!.Pending;
         if (chosen.Count > 0)
         {
             pending.Add(chosen);
@@ -550,14 +550,14 @@ internal sealed class WitnessJournal : IDisposable
         return pending.IsEmpty;
     }
 
-    private void Plan(Cut cut)
+    private void Plan(Deletion deletion)
     {
-        StreamLog log = cut.Log;
-        log.BodyBytes -= log.Index.BodyBytes(log.Planned.Floor, cut.Floor);
-        log.Planned = (cut.Floor, cut.First);
-        _cutBytes += cut.Bytes;
-        _cuts.Enqueue((Journal.NextMark, cut));
-        Journal.Append((byte)WitnessRecordKind.Floor, CheckpointRecords.Floor(log.Header.Id, cut.Floor, cut.First));
+        StreamLog log = deletion.Log;
+        log.BodyBytes -= log.Index.BodyBytes(log.Planned.Floor, deletion.Floor);
+        log.Planned = (deletion.Floor, deletion.First);
+        _deletedBytes += deletion.Bytes;
+        _deletions.Enqueue((Journal.NextMark, deletion));
+        Journal.Append((byte)WitnessRecordKind.Floor, CheckpointRecords.Floor(log.Header.Id, deletion.Floor, deletion.First));
     }
 }
 

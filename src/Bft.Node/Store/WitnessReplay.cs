@@ -47,7 +47,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
     public bool IsNeeded(long segment)
     {
         TakeStreams();
-        // Not the pages that are left: a cut behind the checkpoint took some away, and the next start reads them again before it comes to that.
+        // Not the pages that are left: a deletion behind the checkpoint took some away, and the next start reads them again before it comes to that.
         _needed ??= [.. store.Use.Measure(store.Streams).Keys, .. _pages.Named];
         return _needed.Contains(segment) || (HasAll && !Superseded.Contains(segment));
     }

@@ -12,7 +12,7 @@ internal readonly record struct Served<T>(T Frame, bool IsLast = true)
     /// <summary>If set, there is no frame: the next one is being read from the object store, and this must end first.</summary>
     public Task? Pending { get; init; }
 
-    /// <summary>A certified range: certificate and statements, then bodies, as far as they are not cut meanwhile (S2).</summary>
+    /// <summary>A certified range: certificate and statements, then bodies, as far as they are not deleted meanwhile (S2).</summary>
     /// <param name="log">Whose slots.</param>
     /// <param name="range">Which.</param>
     /// <param name="bodiesTo">Bodies up to here; null for none.</param>

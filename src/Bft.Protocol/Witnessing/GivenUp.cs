@@ -3,7 +3,7 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Witnessing;
 
-/// <summary>What a witness that is behind gives up of a stream, since its peers have cut it. Rule S3.</summary>
+/// <summary>What a witness that is behind gives up of a stream, since its peers have deleted it. Rule S3.</summary>
 /// <remarks>B4: in a closed stream it gives up only the slots that it lacks, because the floor may be one liar's.</remarks>
 internal sealed class GivenUp(SlotWindow window, IWholeWitness witness)
 {

@@ -33,7 +33,7 @@ internal sealed class KnownStream(StreamWitness witness) : IOfStream
         set => _awaited = value is { } stream ? new StrongBox<StreamId>(stream) : null;
     }
 
-    /// <summary>S3: what peers have cut; null until one says so.</summary>
+    /// <summary>S3: what peers have deleted; null until one says so.</summary>
     public Skipping? Skipping { get; set; }
 
     /// <summary>When an ack of it came last. Unit: milliseconds since 1970.</summary>

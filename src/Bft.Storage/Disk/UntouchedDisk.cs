@@ -7,7 +7,7 @@ namespace Bft.Storage;
 internal sealed class UntouchedDisk(string directory) : IDisk
 {
     private readonly Dictionary<string, NewFile> _created = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, long> _cutTo = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, long> _truncatedTo = new(StringComparer.Ordinal);
     private readonly HashSet<string> _deleted = new(StringComparer.Ordinal);
 
     public IReadOnlyList<string> List() => Reading(directory, "readdir", () => Directory.EnumerateFiles(directory)
@@ -50,13 +50,13 @@ internal sealed class UntouchedDisk(string directory) : IDisk
 
     private sealed class OldFile(UntouchedDisk disk, string name, string path, SafeFileHandle handle) : IDiskFile
     {
-        public long Length => disk._cutTo.TryGetValue(name, out long length)
+        public long Length => disk._truncatedTo.TryGetValue(name, out long length)
             ? length
             : Reading(path, "fstat", () => RandomAccess.GetLength(handle));
 
         public int Read(long offset, Span<byte> destination)
         {
-            int wanted = (int)Math.Clamp(disk._cutTo.GetValueOrDefault(name, long.MaxValue) - offset, 0, destination.Length);
+            int wanted = (int)Math.Clamp(disk._truncatedTo.GetValueOrDefault(name, long.MaxValue) - offset, 0, destination.Length);
             int total = 0;
             try
             {
@@ -75,7 +75,7 @@ internal sealed class UntouchedDisk(string directory) : IDisk
 
         public void Write(long offset, IReadOnlyList<ReadOnlyMemory<byte>> pieces) => throw new NotSupportedException();
 
-        public void Truncate(long length) => disk._cutTo[name] = length;
+        public void Truncate(long length) => disk._truncatedTo[name] = length;
 
         public void Flush()
         {

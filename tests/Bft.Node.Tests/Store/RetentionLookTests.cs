@@ -64,7 +64,7 @@ public sealed class RetentionLookTests : IDisposable
         Assert.Empty(retention.Decide(2000, AllReplicated));
         policy = new RetentionPolicy { Bytes = 0 };
 
-        List<Cut> cuts = [.. retention.Decide(3000, AllReplicated), .. retention.Decide(4000, AllReplicated), .. retention.Decide(5000, AllReplicated)];
+        List<Deletion> cuts = [.. retention.Decide(3000, AllReplicated), .. retention.Decide(4000, AllReplicated), .. retention.Decide(5000, AllReplicated)];
         Assert.Equal(3 * Retention.TopicsInTurn, cuts.Select(cut => cut.Log).Distinct().Count());
         Assert.All(cuts, cut => Assert.Equal(new Sequence(1), cut.Floor));
     }

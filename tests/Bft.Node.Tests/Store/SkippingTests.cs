@@ -117,7 +117,7 @@ public sealed class SkippingTests : IDisposable
         Assert.Equal((new Sequence(5), new Sequence(7), new Sequence(7)), (log.FirstKept, log.Floor, log.End));
 
         // What retention had planned before lowers no floor.
-        log.Cut(new Sequence(6), new Sequence(5));
+        log.DeleteBelow(new Sequence(6), new Sequence(5));
         Assert.Equal(new Sequence(7), log.Floor);
     }
 

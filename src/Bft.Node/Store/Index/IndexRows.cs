@@ -40,7 +40,7 @@ internal sealed class IndexRows<T>
     {
     }
 
-    /// <param name="start">The row at which the first page begins. It is below 0 if rows of that page are cut.</param>
+    /// <param name="start">The row at which the first page begins. It is below 0 if rows of that page are deleted.</param>
     /// <param name="pages">In order.</param>
     /// <param name="tail">The rows behind them.</param>
     private IndexRows(long start, IEnumerable<IndexPage<T>> pages, IEnumerable<T> tail)
@@ -165,10 +165,10 @@ internal sealed class IndexRows<T>
     }
 
     /// <summary>Returns the same without its first rows.</summary>
-    public IndexRows<T> Without(long cut)
+    public IndexRows<T> Without(long deleted)
     {
-        int first = PageOf(cut);
-        return new(StartOf(first) - cut, PagesIn(first..), Rows(Math.Max(cut, TailStart), Count));
+        int first = PageOf(deleted);
+        return new(StartOf(first) - deleted, PagesIn(first..), Rows(Math.Max(deleted, TailStart), Count));
     }
 
     /// <summary>Returns the same with other items in some rows.</summary>
@@ -294,7 +294,7 @@ internal sealed class IndexRows<T>
 
     private long StartOf(int page) => page < _pages.Length ? _pages[page].Start : TailStart;
 
-    /// <summary>Pins a page that is about to be replaced, and returns its first row that is not cut.</summary>
+    /// <summary>Pins a page that is about to be replaced, and returns its first row that is not deleted.</summary>
     private long Take(int page)
     {
         _pages[page].Page.Pin();

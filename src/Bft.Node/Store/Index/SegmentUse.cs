@@ -4,7 +4,7 @@ using Bft.Storage;
 namespace Bft.Node;
 
 /// <summary>Which rows of a page are kept, and how many bytes each of them needs.</summary>
-/// <param name="First">The rows below this one are cut.</param>
+/// <param name="First">The rows below this one are deleted.</param>
 /// <param name="FirstWhole">From this row on, the row's own length counts too. Lower slots have lost their bodies.</param>
 /// <param name="FixedBytes">What each kept row needs beside that: the statement of a slot.</param>
 internal readonly record struct KeptRows(int First, int FirstWhole, int FixedBytes);
@@ -63,7 +63,7 @@ internal sealed class SegmentTally(IReadOnlyDictionary<long, LiveRecords> start)
 /// <summary>S2: knows what the indexes need of each segment, without reading all their pages again.</summary>
 /// <remarks>
 /// A page never changes, so its rows are counted once. Each measurement looks for pages that are new, that retention
-/// has cut into, or that have left their index, and reads only those. So nothing else has to report a change here.
+/// has shortened, or that have left their index, and reads only those. So nothing else has to report a change here.
 /// The files of a page that has left may be deleted only after the next measurement. Only the journal's owner calls it.
 /// </remarks>
 internal sealed class SegmentUse(PageCache cache)

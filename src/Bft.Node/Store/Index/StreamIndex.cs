@@ -100,8 +100,8 @@ internal sealed class StreamIndex(Sequence first, IndexRows<StoredSlot> slots, I
     /// <summary>The same from another first slot on. The certificate right below that slot stays: it proves that there was one.</summary>
     public StreamIndex From(Sequence sequence)
     {
-        long cut = CertificateFor(sequence.Preceding);
-        return new(sequence, slots.Without(RowOf(sequence)), certificates.Without(cut)) { Holes = Holes.From(sequence) };
+        long deleted = CertificateFor(sequence.Preceding);
+        return new(sequence, slots.Without(RowOf(sequence)), certificates.Without(deleted)) { Holes = Holes.From(sequence) };
     }
 
     /// <summary>The same with a hole from its end up to a certificate's batch.</summary>

@@ -5,7 +5,7 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Witnessing;
 
-/// <summary>What a witness that lags in a stream gives up, since its peers have cut it. Rule S3.</summary>
+/// <summary>What a witness that lags in a stream gives up, since its peers have deleted it. Rule S3.</summary>
 /// <remarks>
 /// Bodies first; statements and certificates of the slots skipped are fetched still. When these have gone too it goes on from a certificate right below
 /// the lowest statement that is left, by the same counts. Lives as long as the stream is behind, so that who is excluded is so for one catch-up only.
