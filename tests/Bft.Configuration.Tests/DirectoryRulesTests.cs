@@ -277,8 +277,10 @@ public sealed class DirectoryRulesTests
     {
         Topic ledger = new("acme/ledger");
         DirectoryTopic small = new(ledger.Name, [], []) { RetainBytes = 10 };
-        RetentionHolds holds = new();
-        holds.Restore(AdminPart.OfNote(AdminPart.HoldNote) with { Records = [new(small with { RetainBytes = 100 }, 0), new(small, 0)] });
+        KeptRetentions holds = new();
+        AdminPart stored = AdminPart.OfNote(AdminPart.KeptRetentionNote) with { Records = [new(small with { RetainBytes = 100 }, 0), new(small, 0)] };
+        holds.Restore(RetentionNote.From(stored));
+        Assert.Equal(stored.Encode(), Assert.Single(holds.Save()).ToPart().Encode());
 
         foreach ((DirectoryTopic entry, long kept) in new[] { (small with { Readers = ["*"] }, 100), (small with { RetainBytes = 20 }, 20), (small, 10) })
         {

@@ -151,7 +151,7 @@ internal sealed record AdminPart(
 
     // With these numbers in place of a format, a part is a note of the party's own.
     public const byte RemovalNote = 128;
-    public const byte HoldNote = 129;
+    public const byte KeptRetentionNote = 129;
     public const byte PromiseNote = 130;
     public const byte ConsentNote = 131;
     public const byte VoidNote = 132;

@@ -14,13 +14,8 @@ namespace Bft.Node;
 /// <param name="store">Has the purges that were made.</param>
 internal sealed class Consents(Func<ClusterFile> cluster, BatchStore store)
 {
-    /// <summary>How far the purges reach that 0.4.0 has signed without a closing, for each pattern of cluster.yaml.</summary>
-    private AdminPart? _recorded;
-
-    public IEnumerable<AdminPart> Save() => _recorded is null ? [] : [_recorded];
-
-    /// <summary>Each note repeats the earlier ones.</summary>
-    public void Restore(AdminPart note) => _recorded = note;
+    /// <summary>The last note of the journal, which repeats the earlier ones.</summary>
+    public ConsentNote? Note { get; set; }
 
     /// <summary>Returns the lowest counter that no purge with this witness's consent covers.</summary>
     public ulong FirstSafeCounter(string name, WitnessRole role)
@@ -40,11 +35,11 @@ internal sealed class Consents(Func<ClusterFile> cluster, BatchStore store)
 
         // W9: a lost disk may have held a closing that the peers have yet to hand back.
         reach = Math.Max(reach, Above(role.LostMemory?.Until ?? 0));
-        foreach (DirectoryRecord purge in _recorded?.Records ?? [])
+        foreach (ConsentReach signed in Note?.Reaches ?? [])
         {
-            if (TopicPatterns.Covers(purge.Entry.Name, OwnedNameOf(name)))
+            if (TopicPatterns.Covers(signed.Pattern, OwnedNameOf(name)))
             {
-                reach = Math.Max(reach, Above(purge.Version));
+                reach = Math.Max(reach, Above(signed.Counter));
             }
         }
 

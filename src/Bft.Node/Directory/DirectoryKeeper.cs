@@ -36,7 +36,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     private const int AdminStreamsMax = 1024;
 
     private readonly DirectoryState _state;
-    private readonly RetentionHolds _holds = new();
+    private readonly KeptRetentions _keptRetentions = new();
     private readonly Consents _consents;
     private readonly PurgeOrders _orders;
     private readonly BatchStore _store;
@@ -75,7 +75,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
                 ?? throw new ForeignJournalException("The journal has a record of the directory that this version cannot read."));
         }
 
-        journal.Directory = () => _state.Save().Concat(_holds.Save().Concat(_consents.Save()).Select(part => part.Encode()));
+        journal.Directory = () => _state.Save().Concat(Notes().Select(part => part.Encode()));
         journal.Rules = cluster;
         journal.SharedRetention = mayDelete => Shares?.CutToShares(cluster(), mayDelete, Promised) ?? [];
     }
@@ -194,7 +194,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public void Start(long nowMs)
     {
         Volatile.Write(ref _nowMs, nowMs);
-        Shares?.Holds = _holds;
+        Shares?.Kept = _keptRetentions;
         Use(_cluster().Ownership);
         Promised.Measure();
     }
@@ -271,13 +271,32 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     private void Restore(AdminPart part)
     {
-        Action<AdminPart> restore = part.Format switch
+        switch (part.Format)
         {
-            AdminPart.HoldNote => _holds.Restore,
-            AdminPart.ConsentNote => _consents.Restore,
-            _ => _state.Add,
-        };
-        restore(part);
+            case AdminPart.KeptRetentionNote:
+                _keptRetentions.Restore(RetentionNote.From(part));
+                break;
+            case AdminPart.ConsentNote:
+                _consents.Note = ConsentNote.From(part);
+                break;
+            default:
+                _state.Add(part);
+                break;
+        }
+    }
+
+    /// <summary>Returns the witness's own notes, for a checkpoint.</summary>
+    private IEnumerable<AdminPart> Notes()
+    {
+        foreach (RetentionNote note in _keptRetentions.Save())
+        {
+            yield return note.ToPart();
+        }
+
+        if (_consents.Note is { } consents)
+        {
+            yield return consents.ToPart();
+        }
     }
 
     private void Record(IEnumerable<AdminPart> notes)
@@ -389,9 +408,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
             _log.EntriesClosed(closed.Length, PlainText.Escape(string.Join(", ", closed.Take(10).Select(entry => entry.Name))));
         }
 
-        if (_holds.Topics.Any())
+        if (_keptRetentions.Topics.Any())
         {
-            _log.RetentionHeld(_holds.Topics.Count(), string.Join(", ", _holds.Topics.Order().Take(10)));
+            _log.RetentionHeld(_keptRetentions.Topics.Count(), string.Join(", ", _keptRetentions.Topics.Order().Take(10)));
         }
     }
 
@@ -420,7 +439,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         if (hasRead)
         {
             Evaluate();
-            Record(_holds.OnChanged(_cluster()));
+            Record(_keptRetentions.OnChanged(_cluster()).Select(note => note.ToPart()));
         }
     }
 

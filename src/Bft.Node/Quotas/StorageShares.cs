@@ -31,7 +31,7 @@ internal sealed class StorageShares(BatchStore store)
         UnknownKeys,
     }
 
-    public RetentionHolds Holds { get; set; } = new();
+    public KeptRetentions Kept { get; set; } = new();
 
     /// <inheritdoc cref="SharedRetention"/>
     public List<DeletionPlan> CutToShares(ClusterFile cluster, Func<DeletionPlan, bool> mayDelete, PromisedShares? promised = null)
@@ -108,7 +108,7 @@ internal sealed class StorageShares(BatchStore store)
     private RetentionPolicy OwnPolicyOf(ClusterFile cluster, Topic topic)
     {
         // A witness whose operator has not added the organisations yet must not delete the directory under a wider entry.
-        if (topic == ClusterDirectory.Topic || Holds.RetentionOf(cluster, topic) is not { } policy)
+        if (topic == ClusterDirectory.Topic || Kept.RetentionOf(cluster, topic) is not { } policy)
         {
             return RetentionPolicy.KeepAll;
         }
@@ -118,7 +118,7 @@ internal sealed class StorageShares(BatchStore store)
             Bytes = IsBuiltInKeys(cluster, topic) ? null : policy.RetainBytes,
             Age = policy.RetainAge,
             HistoryAge = policy.RetainHistoryAge,
-            Consumers = policy.Readers is [] ? RetentionPolicy.KeepAll.Consumers : policy.Readers,
+            Consumers = policy.Consumers is [] ? RetentionPolicy.KeepAll.Consumers : policy.Consumers,
         };
 
         // U3: without a limit of its own, the topic keeps only what its consumers need.
