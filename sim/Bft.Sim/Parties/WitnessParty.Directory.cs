@@ -11,7 +11,8 @@ internal partial class WitnessParty
     private DirectoryKeeper _keeper = null!;
     private IReadOnlyList<Organisation> _organisations = [];
     private ClusterDirectory? _directory;
-    private StorageShares? _shares;
+    private RetentionPolicies? _policies;
+    private DiskQuotas _quotas = null!;
     private Dictionary<string, LeaseQueue> _leases = [];
 
     private DirectoryLiar? DirectoryLiar => IsByzantine && Cluster.Directory is not null && this is not SilentWitness
@@ -23,16 +24,18 @@ internal partial class WitnessParty
     private void StartDirectory(WitnessJournal journal)
     {
         bool hasTinyShares = Cluster.Plan.HasHostileOrganisation;
-        _shares = hasTinyShares || Cluster.Plan.HasConsumers ? new StorageShares(_store) : null;
+        _policies = hasTinyShares || Cluster.Plan.HasConsumers ? new RetentionPolicies(_store) : null;
         _keeper = new DirectoryKeeper(journal, _store, Cluster.Scheme, () => File, Use, ((IWitnessOutputs)this).Log)
         {
-            Shares = _shares,
+            Retention = _policies,
             Memory = new DirectoryMemory(hasTinyShares ? DirectoryWorld.MemoryBytes : long.MaxValue),
             WorkPerTick = hasTinyShares ? DirectoryWorld.WorkPerTick : DirectoryKeeper.UsualWorkPerTick,
         };
-        _keeper.Held.UnreadBytesMax = Correspondence.UnreadBytesMax;
+        DiskLedger ledger = new(_store, () => File) { UnreadBytesMax = Correspondence.UnreadBytesMax };
+        _quotas = new DiskQuotas(journal, _store, () => File, ledger, _policies);
         _leases = [];
         _keeper.Start(ClockMs);
+        _quotas.Start();
     }
 
     /// <summary>No run is long enough for the built-in ages of mail and dead letters.</summary>
@@ -44,7 +47,7 @@ internal partial class WitnessParty
             return new RetentionPolicy { Bytes = 0 };
         }
 
-        RetentionPolicy? policy = _shares?.PolicyOf(File, topic);
+        RetentionPolicy? policy = _policies?.PolicyOf(File, topic);
         return policy is { Age: not null } && BuiltInTopics.ReaderOf(topic.Name) is not null
             ? policy with { Age = TimeSpan.FromMilliseconds(Correspondence.AgeMs) }
             : policy;
@@ -104,7 +107,7 @@ internal partial class WitnessParty
     {
         if (request is QueryFrame { DoneGeneration: not null } report)
         {
-            Apply(new DoneInput(_keeper.Held, report, connection.Client.Key));
+            Apply(new DoneInput(_quotas.Consumers, report, connection.Client.Key));
         }
         else
         {

@@ -147,6 +147,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         {
             Decided = _testimony.OnDecided,
             Directory = DirectoryLiar?.KeepsAll == true ? null : _keeper,
+            Quotas = DirectoryLiar?.KeepsAll == true ? null : _quotas,
             Space = NewSpace(),
             Mended = _testimony.OnMended,
             Performed = commit =>
@@ -234,6 +235,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
 
                     // D2: without organisations, release 0.4.0 acked anybody's change of the directory, and such ones are stored.
                     Directory = connection.Client is Tenant && File.Ownership.Organisations is [] ? null : _keeper,
+                    Quotas = _quotas,
                     Space = _driver.Space,
                 };
                 _publishers.Add(connection);

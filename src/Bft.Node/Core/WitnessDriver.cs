@@ -88,6 +88,9 @@ internal sealed class WitnessDriver
         init => _role.Directory = field = value;
     }
 
+    /// <summary>The host has started it. Without one, no share limits anybody.</summary>
+    public DiskQuotas? Quotas { get; init; }
+
     /// <summary>Null if the disk never fills.</summary>
     public DiskSpace? Space { get; init; }
 
@@ -106,7 +109,7 @@ internal sealed class WitnessDriver
 
     /// <inheritdoc cref="TickSchedule.Plan"/>
     public int TicksUntilDue => _journal.IsIdle && _heldAcks.IsEmpty && _publisherTips.IsEmpty && _unconfirmed.IsEmpty
-        && _sync?.IsIdle != false && _repairs.IsIdle && Directory?.IsIdle != false && !IsCheckpointWanted
+        && _sync?.IsIdle != false && _repairs.IsIdle && Directory?.IsIdle != false && Quotas?.IsIdle != false && !IsCheckpointWanted
             ? _role.TicksUntilDue
             : 1;
 
@@ -241,6 +244,7 @@ internal sealed class WitnessDriver
     /// <param name="nowMs">The clock. Unit: milliseconds since 1970.</param>
     public void Tick(long nowMs)
     {
+        Quotas?.OnTick();
         Directory?.OnTick(nowMs);
         _served?.Update();
         Purge();
@@ -281,7 +285,7 @@ internal sealed class WitnessDriver
         if (isProof && _outstanding is null)
         {
             _journal.RecordClock();
-            Directory?.Held.Record();
+            Quotas?.Consumers.Record();
         }
 
         if (_outstanding is not null || (isProof ? _journal.Journal.SealProof() : _journal.Journal.Seal()) is not { } commit)
@@ -431,6 +435,7 @@ internal sealed class WitnessDriver
         {
             _store.OnStoredTip(tip);
             Recorded.OnStored(tip);
+            Quotas?.OnStored(tip.Header);
             Directory?.OnStored(tip.Header);
             _served?.OnStored(tip.Header.Topic);
         }

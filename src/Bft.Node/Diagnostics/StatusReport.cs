@@ -34,6 +34,8 @@ internal sealed class StatusReport(
 
     public DiskSpace Space => driver.Space!;
 
+    public DiskLedger Ledger => driver.Quotas!.Ledger;
+
     public long IgnoredRecords => driver.Directory?.Ignored ?? 0;
 
     public WitnessState State => stalls.IsStalled ? WitnessState.Stalled : driver.State;
@@ -53,8 +55,7 @@ internal sealed class StatusReport(
             IsStreamsTruncated = streams.Length > FrameLimits.StatusStreamsMax,
             LargestTopics =
             [
-                .. store.TopicNames.Select(topic => new TopicSize(topic, store.StoredIn(topic).Sum(log => log.StoredBytes)))
-                    .OrderByDescending(size => size.Bytes)
+                .. Ledger.TopicSizes.OrderByDescending(size => size.Bytes)
                     .Where(size => identity.Committee.IndexOf(key) is not null || identity.Cluster.MayList(size.Topic, key))
                     .Take(StatusFrame.LargestTopicsMax),
             ],

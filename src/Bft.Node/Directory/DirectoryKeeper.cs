@@ -27,8 +27,6 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     private const int RecordsPerWork = 128;
 
-    private const int MeasureTicks = 250;
-
     /// <summary>A1, D2: the backlog of the keys that are no admins, whose changes only promise and close.</summary>
     private const string Nobody = "";
 
@@ -65,8 +63,6 @@ internal sealed class DirectoryKeeper : IDirectoryView
     {
         (_journal, _store, _cluster, _apply, _log) = (journal, store, cluster, apply, log);
         _consents = new Consents(cluster, store);
-        Promised = new PromisedShares(store, cluster);
-        Held = new HeldMessages(journal, store, cluster);
         _orders = new PurgeOrders(store, scheme);
         _state = new DirectoryState(cluster().Committee.Cluster, cluster().Limits, scheme);
         foreach (byte[] saved in journal.Directory())
@@ -77,20 +73,15 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
         journal.Directory = () => _state.Save().Concat(Notes().Select(part => part.Encode()));
         journal.Rules = cluster;
-        journal.SharedRetention = mayDelete => Shares?.CutToShares(cluster(), mayDelete, Promised) ?? [];
     }
 
-    public StorageShares? Shares { get; init; }
+    public RetentionPolicies? Retention { get; init; }
 
     public IndexShares? Index { get; init; }
 
     public DirectoryMemory Memory { get; init; } = new(long.MaxValue);
 
     public int WorkPerTick { get; set; } = UsualWorkPerTick;
-
-    public PromisedShares Promised { get; }
-
-    public HeldMessages Held { get; }
 
     public ClusterDirectory Applied => _cluster().Directory;
 
@@ -124,7 +115,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     /// <summary>B4: tells whether a topic's messages may be deleted by its owner's share (D8), or by a retention that waits (B8).</summary>
     public bool MayDelete(Topic topic) =>
         (Applied.OwnerOf(topic)?.RetainBytes is not null && !_consents.IsPromised(topic.Name))
-        || Shares?.HasWaitingRetention(_cluster(), topic) == true;
+        || Retention?.HasWaitingRetention(_cluster(), topic) == true;
 
     public bool HasApplied(Slot slot) =>
         _store.IsStored(slot) && (_streams.GetValueOrDefault(slot.Stream) is not { } stream || slot.Sequence < stream.AppliedEnd);
@@ -194,15 +185,12 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public void Start(long nowMs)
     {
         Volatile.Write(ref _nowMs, nowMs);
-        Shares?.Kept = _keptRetentions;
+        Retention?.Kept = _keptRetentions;
         Use(_cluster().Ownership);
-        Promised.Measure();
     }
 
     public void OnStored(StreamHeader header)
     {
-        Promised.OnStored(header);
-        Held.OnStored(header);
         if (header.Topic != ClusterDirectory.Topic)
         {
             return;
@@ -226,17 +214,12 @@ internal sealed class DirectoryKeeper : IDirectoryView
         }
     }
 
-    public bool IsIdle => Held.IsIdle && _purges.Count == 0 && _backlogs.Values.All(static backlog => backlog.IsEmpty && backlog.Credit >= 0);
+    public bool IsIdle => _purges.Count == 0 && _backlogs.Values.All(static backlog => backlog.IsEmpty && backlog.Credit >= 0);
 
     public void OnTick(long nowMs)
     {
         Volatile.Write(ref _nowMs, nowMs);
-        Held.OnTick();
-        if (++_tick % MeasureTicks == 0 && !_state.Promises.Made.IsEmpty)
-        {
-            Promised.Measure();
-        }
-
+        _tick++;
         if (!_cluster().Ownership.IsSame(_state.Ownership))
         {
             Use(_cluster().Ownership);

@@ -76,7 +76,7 @@ public static class NodeHost
             log.TelemetryFailed);
         using NodeLifetime lifetime = new(log) { OnCallFailed = instruments.OnCallFailed };
         BatchStore store = new() { Pages = new PageCache(Math.Min(PageCache.BytesByDefault, options.IndexBytesMax / 4)) };
-        StorageShares shares = new(store);
+        RetentionPolicies policies = new(store);
         Ballast ballast = new(FileDisk.At(options.DataDirectory), log, lifetime.Stopping);
         DiskSpace space = new(options.DiskSize ?? ballast.Measure, () => identity.Cluster, log) { IsTiered = options.TieringFile is not null };
         ballast.Start(space.BallastBytes);
@@ -106,7 +106,7 @@ public static class NodeHost
         };
         using WitnessJournal journal = WitnessJournal.Open(
             disk, journalOptions, identity.Committee, identity.Index, Ed25519.Instance, role, store, topic =>
-                shares.PolicyOf(identity.Cluster, topic));
+                policies.PolicyOf(identity.Cluster, topic));
         long loadMs = (long)Stopwatch.GetElapsedTime(begun).TotalMilliseconds;
         if (journal.Journal.WasScanned)
         {
@@ -118,11 +118,13 @@ public static class NodeHost
         IndexShares indexShares = new(store, () => identity.Cluster, options.IndexBytesMax);
         DirectoryKeeper keeper = new(journal, store, Ed25519.Instance, () => identity.Cluster, identity.Use, log)
         {
-            Shares = shares,
+            Retention = policies,
             Index = indexShares,
             Memory = new DirectoryMemory(options.DirectoryBytesMax),
         };
         keeper.Start(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        DiskQuotas quotas = new(journal, store, () => identity.Cluster, new DiskLedger(store, () => identity.Cluster), policies);
+        quotas.Start();
         CoreMailbox mailbox = new();
         identity.OnLearned = committee => mailbox.Post(new ChainInput(committee));
         ByteBudget input = new(options.Edge.InputBytesMax);
@@ -147,6 +149,7 @@ public static class NodeHost
         {
             Decided = instruments.OnDecided,
             Directory = keeper,
+            Quotas = quotas,
             Space = space,
         };
         peers.NeedsLeavers = () => !driver.IsServingReaders;
@@ -175,7 +178,7 @@ public static class NodeHost
         tiering?.Register(instruments.Meter);
         journal.SeparateRun();
         StorageClock clock = new(new ClockHost(FileDisk.At(options.DataDirectory)), () => journal.ClockMs);
-        ListCall listings = new(new Catalog(store, clock), store, keeper.Held, mailbox, options.Edge.MessagePatience);
+        ListCall listings = new(new Catalog(store, clock), store, quotas.Consumers, mailbox, options.Edge.MessagePatience);
         Sessions sessions = new(identity, options.Edge, limiter);
         await using WebApplication app = GrpcServer.Build(
             identity,
@@ -186,6 +189,7 @@ public static class NodeHost
                 IsServingReaders = () => driver.IsServingReaders,
                 MayServe = driver.MayServe,
                 Keeper = keeper,
+                Quotas = quotas,
                 Space = space,
                 StoreBytes = () => tiering?.BytesRead ?? 0,
             },

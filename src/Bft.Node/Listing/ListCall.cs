@@ -8,7 +8,7 @@ namespace Bft.Node;
 
 /// <summary>Serves list calls. Answers are computed one frame at a time, so all callers together use at most one core.</summary>
 #pragma warning disable CA1001 // A semaphore holds nothing unless its wait handle is used.
-internal sealed class ListCall(Catalog catalog, BatchStore store, HeldMessages held, CoreMailbox core, TimeSpan queryTimeout)
+internal sealed class ListCall(Catalog catalog, BatchStore store, ConsumerPositions consumers, CoreMailbox core, TimeSpan queryTimeout)
 #pragma warning restore CA1001
 {
     private readonly SemaphoreSlim _turn = new(1);
@@ -40,7 +40,7 @@ internal sealed class ListCall(Catalog catalog, BatchStore store, HeldMessages h
         {
             if (isReport)
             {
-                DoneInput done = new(held, query, session.Client);
+                DoneInput done = new(consumers, query, session.Client);
                 core.Post(done);
                 await done.Taken.WaitAsync(cancellationToken);
                 await writer.WriteAsync(new ListingFrame([], [], IsLast: true));

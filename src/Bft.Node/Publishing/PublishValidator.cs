@@ -40,6 +40,8 @@ internal sealed class PublishValidator(
 
     public DirectoryKeeper? Directory { get; init; }
 
+    public DiskQuotas? Quotas { get; init; }
+
     public IndexShares? Index { get; init; }
 
     public DiskSpace? Space { get; init; }
@@ -140,7 +142,7 @@ internal sealed class PublishValidator(
 
     private string? WhyNoRoom(StreamHeader stream) => Space?.Admits(stream) == false
         ? "the disk is full; `bft status` names the largest topics"
-        : Directory?.Held.WhyNoRoom(stream);
+        : Quotas?.WhyNoRoom(stream);
 
     private ValidatedFrame OnVerified(SignedBatch signed, VerifiedBatch batch) =>
         batch.Statement.Statement.Header.Topic == ClusterDirectory.Topic && Directory?.WhyRefused(batch) is { } refusal
@@ -174,8 +176,7 @@ internal sealed class PublishValidator(
                 slot, RefusalReason.NotAllowed,
                     Text: $"the policy of the topic '{header.Topic}' does not allow "
                     + $"{Rules.ClientOf(client)?.Name ?? "this key"} to publish")
-            : (Index?.WhyRefused(header, slot) ?? Directory?.Promised.WhyRefused(header, slot)
-                ?? Directory?.Held.WhyRefused(header, slot)) is { } limit
+            : (Index?.WhyRefused(header, slot) ?? Quotas?.WhyRefused(header, slot)) is { } limit
                 ? new Refusal(slot, RefusalReason.OverLimit, Text: limit.Describe()!) { Limit = limit }
             : null;
     }

@@ -6,7 +6,7 @@ using Bft.Wire.Frames;
 namespace Bft.Node;
 
 /// <summary>U2: a consumer's report of how far it is done.</summary>
-internal sealed class DoneInput(HeldMessages held, QueryFrame report, PublicKey sender) : CoreInput
+internal sealed class DoneInput(ConsumerPositions consumers, QueryFrame report, PublicKey sender) : CoreInput
 {
     private readonly TaskCompletionSource _taken = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -14,7 +14,7 @@ internal sealed class DoneInput(HeldMessages held, QueryFrame report, PublicKey 
 
     public override void Apply(WitnessRole role, WitnessEffects effects)
     {
-        held.OnReport(report, sender);
+        consumers.OnReport(report, sender);
         _taken.SetResult();
     }
 }

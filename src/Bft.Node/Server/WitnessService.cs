@@ -46,6 +46,8 @@ internal sealed class WitnessService(
 
     public required DirectoryKeeper Keeper { get; init; }
 
+    public DiskQuotas? Quotas { get; init; }
+
     public DiskSpace? Space { get; init; }
 
     public override Task<IInfoReply> Info(IInfoRequest request, ServerCallContext context) => Task.FromResult<IInfoReply>(status.Info);
@@ -180,6 +182,7 @@ internal sealed class WitnessService(
             Call = new(_users, session.Client),
             Present = () => identity.Cluster,
             Directory = Keeper,
+            Quotas = Quotas,
             Index = Keeper?.Index,
             Space = Space,
         };

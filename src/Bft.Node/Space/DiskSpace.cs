@@ -182,12 +182,12 @@ internal sealed class DiskSpace
             _log.DiskHasRoom(RoomBytes >> 20);
         }
 
-        double shares = _cluster().Directory.Organisations.Sum(one => (double)(one.RetainBytes ?? 0));
+        long shares = ShareSizes.Total(_cluster().Directory.Ownership);
         long usable = Math.Max(0, TotalBytes - (ReserveUnits * Unit));
         bool areTooLarge = !IsTiered && shares > usable;
         if (areTooLarge && !_wereSharesTooLarge)
         {
-            _log.SharesExceedDisk(long.CreateSaturating(shares) >> 20, usable >> 20);
+            _log.SharesExceedDisk(shares >> 20, usable >> 20);
         }
 
         _wereSharesTooLarge = areTooLarge;

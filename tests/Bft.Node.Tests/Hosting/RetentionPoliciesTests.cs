@@ -10,7 +10,7 @@ public sealed class RetentionPoliciesTests
     {
         await using LocalCluster cluster = new();
         using NodeIdentity identity = NodeIdentity.Load(cluster.OptionsOf(0));
-        Func<Topic, RetentionPolicy> policy = topic => new StorageShares(new BatchStore()).PolicyOf(identity.Cluster, topic);
+        Func<Topic, RetentionPolicy> policy = topic => new RetentionPolicies(new BatchStore()).PolicyOf(identity.Cluster, topic);
         Assert.Equal(RetentionPolicy.KeepAll with { Bytes = 2500 }, policy(new Topic("short")));
 
         string yaml = await File.ReadAllTextAsync(cluster.ClusterPath);
