@@ -301,7 +301,7 @@ internal sealed class Replica
         _effects.Clear();
         foreach (TipFork fork in forks)
         {
-            _role.OnTipFork(TipOf(fork.Tip), fork, _effects);
+            _role.Conflicts.OnTipFork(TipOf(fork.Tip), fork, _effects);
             Perform();
         }
     }

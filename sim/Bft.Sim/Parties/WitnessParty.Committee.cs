@@ -48,7 +48,7 @@ internal partial class WitnessParty
         reply(report with
         {
             StoredBatches = _store.Streams.Sum(log => (long)log.End.Value),
-            Votes = proposal is null ? report.Votes : [.. report.Votes, _role.PossessionFor(proposal)],
+            Votes = proposal is null ? report.Votes : [.. report.Votes, _role.Changes.PossessionFor(proposal)],
         }))));
 
     public override void Adopt(Committee newest) => Apply(new ChainInput(newest));

@@ -7,7 +7,7 @@ namespace Bft.Node;
 /// <summary>E1: a later committee, whose chain was verified.</summary>
 internal sealed class ChainInput(Committee committee) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnCommittee(committee, effects);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => role.Changes.OnCommittee(committee, effects);
 }
 
 /// <summary>E3: verified votes from a member, and what it says about its own.</summary>
@@ -17,23 +17,23 @@ internal sealed class VotesInput(WitnessIndex peer, IReadOnlyList<VerifiedVotes>
     {
         if (voter is not null)
         {
-            role.OnVoter(peer, voter, effects);
+            role.Changes.OnVoter(peer, voter, effects);
         }
 
-        role.OnVotes(votes, effects);
+        role.Changes.OnVotes(votes, effects);
     }
 }
 
 /// <summary>E4: a member asks whether this witness is ready for a change.</summary>
 internal sealed class ReadinessQuestionInput(WitnessIndex peer, ReadinessQuestion question) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnReadinessQuestion(peer, question, effects);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => role.Changes.OnReadinessQuestion(peer, question, effects);
 }
 
 /// <summary>E4: a peer's answer about its readiness, whose proof of possession was checked.</summary>
 internal sealed class ReadinessAnswerInput(WitnessIndex peer, ReadinessAnswer answer, bool hasKey) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnReadinessAnswer(peer, answer, hasKey);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => role.Changes.OnReadinessAnswer(peer, answer, hasKey);
 }
 
 /// <summary>E5: a member asks for a page of the inventory. The page leaves once the closing of the epoch is durable.</summary>
@@ -41,7 +41,7 @@ internal sealed class InventoryRequestInput(InventoryRequest request, Action<Com
 {
     private InventoryPage? _page;
 
-    public override void Apply(WitnessRole role, WitnessEffects effects) => _page = role.PageFor(request);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => _page = role.Changes.PageFor(request);
 
     public override Action? Answer(BatchStore store) => _page is { } page ? () => reply(page) : null;
 }
@@ -49,19 +49,19 @@ internal sealed class InventoryRequestInput(InventoryRequest request, Action<Com
 /// <summary>E6: a page of a peer's inventory.</summary>
 internal sealed class InventoryPageInput(WitnessIndex peer, InventoryPage page) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnPage(peer, page, effects);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => role.Changes.OnPage(peer, page, effects);
 }
 
 /// <summary>E8: a peer shows the statements that follow a batch.</summary>
 internal sealed class StatementsInput(WitnessIndex peer, StatementsAnswer answer) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnStatements(peer, answer, effects);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => role.Changes.OnStatements(peer, answer, effects);
 }
 
 /// <summary>E8: a peer says which batches it stores.</summary>
 internal sealed class BatchAnswerInput(WitnessIndex peer, BatchAnswer answer) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnAnswer(peer, answer, effects);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => role.Changes.OnAnswer(peer, answer, effects);
 }
 
 /// <summary>Asks for a report, after the operator's command if there is one (E2). The report leaves once it is durable.</summary>
@@ -73,8 +73,8 @@ internal sealed class ReportInput(CommitteeMessage? command, Action<CommitteeRep
     {
         string? refusal = command switch
         {
-            ApprovalRequest approval => role.Approve(approval.Proposal, approval.Terms, effects),
-            CancelRequest cancel => role.Cancel(cancel.Proposal, effects),
+            ApprovalRequest approval => role.Changes.Approve(approval.Proposal, approval.Terms, effects),
+            CancelRequest cancel => role.Changes.Cancel(cancel.Proposal, effects),
             _ => null,
         };
         _report = role.Report with { Refusal = refusal ?? "" };

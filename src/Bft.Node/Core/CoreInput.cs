@@ -64,7 +64,7 @@ internal sealed class BatchInput(VerifiedBatch batch) : CoreInput
                 role.OnCoveredBatch(Batch, effects);
                 break;
             case BatchUse.ToKeep:
-                role.OnBatchToKeep(Batch, effects);
+                role.Changes.OnBatchToKeep(Batch, effects);
                 break;
             default:
                 role.OnBatch(Batch, effects);
@@ -76,7 +76,7 @@ internal sealed class BatchInput(VerifiedBatch batch) : CoreInput
 /// <summary>E6: the original of a batch to keep, from a peer that cannot give its body.</summary>
 internal sealed class OriginalInput(WitnessIndex peer, VerifiedStatement original) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnOriginalToKeep(peer, original, effects);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => role.Changes.OnOriginalToKeep(peer, original, effects);
 }
 
 internal sealed class AcksInput(VerifiedAck[] acks) : CoreInput
@@ -100,7 +100,7 @@ internal sealed class CertificateInput(VerifiedCertificate certificate, IReadOnl
         role.OnCertificate(certificate, statements, TipOf, effects);
         if (TipOf is { } peer)
         {
-            role.OnPeerTip(peer, Slot);
+            role.Floors.OnPeerTip(peer, Slot);
         }
     }
 }
@@ -108,7 +108,7 @@ internal sealed class CertificateInput(VerifiedCertificate certificate, IReadOnl
 /// <summary>S2: tips of a peer, in slots that are stored here.</summary>
 internal sealed class PeerTipsInput(WitnessIndex peer, Slot[] tips) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects) => Array.ForEach(tips, tip => role.OnPeerTip(peer, tip));
+    public override void Apply(WitnessRole role, WitnessEffects effects) => Array.ForEach(tips, tip => role.Floors.OnPeerTip(peer, tip));
 }
 
 internal sealed class PeerConnectedInput(WitnessIndex peer) : CoreInput
@@ -124,13 +124,13 @@ internal sealed class FetchEndedInput(FetchOrder order) : CoreInput
 
 internal sealed class StoredConflictInput(VerifiedStatement stored, VerifiedStatement offered) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnStoredConflict(stored, offered, effects);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => role.Conflicts.OnStoredConflict(stored, offered, effects);
 }
 
 /// <summary>W10: evidence from a peer.</summary>
 internal sealed class EvidenceInput(VerifiedEvidence evidence) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnEvidence(evidence, effects);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => role.Conflicts.OnEvidence(evidence, effects);
 }
 
 /// <summary>W8: a peer's heartbeat.</summary>
@@ -164,7 +164,7 @@ internal sealed class EvidenceListInput(TaskCompletionSource<IReadOnlyList<Verif
 /// <summary>C2: a certificate for another batch in a stored slot.</summary>
 internal sealed class StoredForkInput(VerifiedCertificate stored, VerifiedStatement[] statements, VerifiedCertificate other) : CoreInput
 {
-    public override void Apply(WitnessRole role, WitnessEffects effects) => role.OnStoredFork(stored, statements, other, effects);
+    public override void Apply(WitnessRole role, WitnessEffects effects) => role.Conflicts.OnStoredFork(stored, statements, other, effects);
 }
 
 /// <summary>W9: what a peer holds of mine, its question, or its answer.</summary>

@@ -46,9 +46,9 @@ internal sealed class WitnessDriver
         _unconfirmed = new UnconfirmedInputs(certificate => role.Believes(certificate, _effects));
         Growth = new GrowthWatch(() => [.. role.UsedLimits(), .. Directory?.UsedLimits ?? []], outputs.Log);
         _heldAcks = new HeldAcks(store);
-        _replicatedEnd = role.ReplicatedEnd;
+        _replicatedEnd = role.Floors.ReplicatedEnd;
         role.FetchOnlyIf(stream => Space?.HasRoomFor(stream) != false);
-        role.MayDelete = topic => journal.HasRetention(topic) || Directory?.MayDelete(topic) == true;
+        role.Floors.MayDelete = topic => journal.HasRetention(topic) || Directory?.MayDelete(topic) == true;
         role.IsDamaged = stream => store.Damages.IsAnyIn(stream, Sequence.Zero, new Sequence(Sequence.MaxValue));
         _role = role;
         _journal = journal;
@@ -131,7 +131,7 @@ internal sealed class WitnessDriver
         _journal.Barrier = _sync = Directory is null ? null : new DirectorySync(Directory, _role, _outputs);
         _sync?.Start(run);
         _role.Start(run, _effects);
-        _role.OnCommittee(newest ?? _role.Committee, _effects);
+        _role.Changes.OnCommittee(newest ?? _role.Committee, _effects);
         if (isMemoryLost)
         {
             _role.LoseMemory(_effects);
@@ -151,7 +151,7 @@ internal sealed class WitnessDriver
     {
         if (Directory?.TakePurges(_role) is [_, ..] due)
         {
-            _role.Purge(due, _effects);
+            _role.Purges.Purge(due, _effects);
             Perform();
         }
     }
@@ -203,7 +203,7 @@ internal sealed class WitnessDriver
         _served?.Update();
         if (input is BatchInput offered && !HasRoomFor(offered))
         {
-            _role.OnBatchWithoutRoom(offered.Batch.Statement, _effects);
+            _role.Conflicts.OnBatchWithoutRoom(offered.Batch.Statement, _effects);
         }
         else
         {
@@ -453,7 +453,7 @@ internal sealed class WitnessDriver
             // C2: a tip that cannot be read is repaired, and the certificate comes again.
             if (_store.TryFind(fork.Tip.Stream, out StreamLog? log) && log.TryReadTip(out VerifiedCertificate? tip) && tip.Batch == fork.Tip)
             {
-                _role.OnTipFork(tip, fork, _effects);
+                _role.Conflicts.OnTipFork(tip, fork, _effects);
                 Perform();
             }
         }
@@ -463,9 +463,9 @@ internal sealed class WitnessDriver
     {
         if (state != _state || _effects.LostMemory is not null)
         {
-            if (_state == WitnessState.TakingOver && _role.Unmerged.Count > 0)
+            if (_state == WitnessState.TakingOver && _role.Changes.Unmerged.Count > 0)
             {
-                _outputs.Log.SnapshotsNotMerged(string.Join(", ", _role.Committee.Members.Where(_role.Unmerged.Contains)));
+                _outputs.Log.SnapshotsNotMerged(string.Join(", ", _role.Committee.Members.Where(_role.Changes.Unmerged.Contains)));
             }
 
             // At every start, too: whoever reads only that log must find why it does not ack. And again when that lasts longer.

@@ -23,7 +23,7 @@ internal sealed class DirectoryInput(
 internal sealed class PeerPurgeInput(WitnessIndex peer, PurgeFrame frame) : CoreInput
 {
     public override void Apply(WitnessRole role, WitnessEffects effects) =>
-        role.OnPeerPurge(peer, new PurgeMark(frame.Topic, frame.Counter));
+        role.Purges.OnPeerPurge(peer, new PurgeMark(frame.Topic, frame.Counter));
 }
 
 /// <summary>X6: a receiver asks which of some streams are unknown here.</summary>
@@ -36,7 +36,7 @@ internal sealed class UnknownStreamsInput(PurgeFrame question, Action<IPublishRe
         _answer = !role.IsMember || !role.HasTakenOver ? null : question with
         {
             Counter = role.Purged.CounterOf(question.Topic),
-            Streams = [.. question.Streams.Where(stream => !role.Knows(stream, question.Topic))],
+            Streams = [.. question.Streams.Where(stream => !role.Purges.Knows(stream, question.Topic))],
         };
 
     public override Action? Answer(BatchStore store) => _answer is { } answer ? () =>

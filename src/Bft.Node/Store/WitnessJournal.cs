@@ -268,7 +268,7 @@ internal sealed class WitnessJournal : IDisposable
 
     /// <summary>The same for a witness that has peers: retention keeps what they may still need (S2).</summary>
     /// <param name="now">The clock. Unit: milliseconds since 1970.</param>
-    /// <param name="replicatedEnd">See <see cref="WitnessRole.ReplicatedEnd"/>.</param>
+    /// <param name="replicatedEnd">See <see cref="PeerFloors.ReplicatedEnd"/>.</param>
     public void OnTick(long now, Func<StreamId, Sequence> replicatedEnd)
     {
         _clock.OnTick(now);

@@ -185,7 +185,7 @@ internal sealed class WitnessReplay(IDisk disk, Committee committee, WitnessInde
             return "the record of a purge is malformed.";
         }
 
-        role.RestorePurges(marks);
+        role.Purges.Restore(marks);
         PurgedBytes += store.Purge(marks);
         return null;
     }

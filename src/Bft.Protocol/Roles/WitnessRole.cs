@@ -10,53 +10,52 @@ namespace Bft.Protocol.Roles;
 /// <remarks>
 /// Life: restore the records of the journal in order, <see cref="Start"/>, then inputs in any order. After each input perform the effects
 /// as <see cref="WitnessEffects"/> says. Every group of records is one commit: <see cref="OnSealed"/> names it, <see cref="OnDurable"/> ends it.
+/// This class has the path of a batch, from its ack to its certificate. The other inputs go to <see cref="Changes"/>,
+/// <see cref="Purges"/>, <see cref="Floors"/>, <see cref="Conflicts"/> and <see cref="Releases"/>.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class WitnessRole
+public sealed class WitnessRole
 {
-    /// <summary>Streams looked at again in one tick: those that hold a batch, and those that only others ack in.</summary>
+    /// <summary>The most streams with a held batch that are looked at again in one tick.</summary>
     private const int AgainMax = 32;
 
-    /// <summary>A stream that only others ack in is forgotten when they have been silent for so long: they tell their acks again much sooner (W8). Unit: milliseconds.</summary>
-    private const long HearsayMs = 600_000;
-
     private readonly Roster _roster;
-    private readonly NodeLimits _limits;
     private readonly Succession _succession;
     private readonly Recall _recall;
+    private readonly DataLoss _dataLoss;
     private readonly Offenders _offenders;
     private readonly KnownStreams _streams;
+    private readonly StreamAdmission _admission;
     private readonly Incarnations _incarnations;
     private readonly AckSigner _signer;
     private readonly AckTally _tally;
     private readonly AckExchange _acks = new();
     private readonly TipExchange _tips;
     private readonly Fetches _fetches;
-    private readonly Queue<(Mark Mark, CommitGroup Group)> _sealed = new();
-    private readonly Queue<KnownStream> _hearsay = new(); // of which others' acks are known, and nothing else; bound: what f + 1 acked lately
-    private UnknownAcks _unknownAcks;
-    private CommitGroup _open = new();
-    private long _now;
-    private bool _isLossDeclared;
+    private readonly OpenCommits _commits = new();
 
     public WitnessRole(Committee committee, WitnessIndex self, ISigner signer, NodeLimits limits)
     {
         ArgumentNullException.ThrowIfNull(committee);
         ArgumentNullException.ThrowIfNull(limits);
         _roster = new Roster(committee, self, signer);
-        _limits = limits;
         _recall = new Recall(_roster);
         _offenders = new Offenders(_roster);
         _streams = new KnownStreams(_roster, limits, _recall, _offenders);
         _incarnations = new Incarnations(limits);
         _signer = new AckSigner(_roster, _recall);
-        _unknownAcks = new UnknownAcks(committee.IndexEnd, limits.UnknownAcksMax);
         _fetches = new Fetches(_roster, limits);
         _tally = new AckTally(_roster, _offenders, _fetches);
         _tips = new TipExchange(committee);
         _succession = new Succession(_roster, _streams, _recall, _fetches, limits);
         Releases = new Releases(_streams, _incarnations, _recall, _succession);
         Memory = new DurableMemory(_streams, _incarnations, _recall, _offenders, _succession, Releases);
+        _dataLoss = new DataLoss(_recall, _streams);
+        _admission = new StreamAdmission(_roster, limits, _streams, _incarnations, _recall, _tally, _commits);
+        Purges = new Purges(limits, _streams, _admission, _incarnations, Releases, _succession, _tips, _signer, _commits);
+        Changes = new EpochChanges(_roster, _succession, _streams, _admission, Purges, _dataLoss, _fetches, _signer, _commits);
+        Floors = new PeerFloors(_roster, _streams, _succession, _tips, _fetches, _commits);
+        Conflicts = new Conflicts(_streams, _admission, _offenders, _dataLoss);
     }
 
     /// <summary>What a restart rebuilds from records.</summary>
@@ -64,27 +63,77 @@ public sealed partial class WitnessRole
 
     internal Releases Releases { get; }
 
-    /// <summary>Streams known, in no order.</summary>
-    public int StreamCount => _streams.Count;
+    internal EpochChanges Changes { get; }
 
-    /// <summary>W4: bodies that wait for a predecessor. Unit: bytes.</summary>
-    public long HeldBodyBytes => _streams.HeldBytes.Value;
+    internal Purges Purges { get; }
 
-    /// <summary>W4: this very object waits for its predecessor: its memory is still wanted.</summary>
-    public bool Holds(VerifiedBatch batch)
+    internal PeerFloors Floors { get; }
+
+    internal Conflicts Conflicts { get; }
+
+    /// <summary>Finds the signer of a further key, for an epoch in which the witness has a new one.</summary>
+    public Func<PublicKey, ISigner?>? OtherKeys
     {
-        ArgumentNullException.ThrowIfNull(batch);
-        return _streams.Find(batch.Reference.Stream)?.Witness.Holds(batch) == true;
+        get => _roster.OtherKeys;
+        init
+        {
+            _roster.OtherKeys = value;
+            _roster.MoveTo(Committee);
+        }
     }
 
-    /// <summary>C3: slots of which something is kept, in the stream that has most.</summary>
-    public int SlotCountMax => _streams.MostOf(static stream => stream.Witness.SlotCount);
+    /// <summary>
+    /// E4: returns the key of the follower that is listed under an index, if any. A host that sets it must pass on the questions
+    /// and answers about readiness. Without it, the witness confirms without checking readiness.
+    /// </summary>
+    public Func<WitnessIndex, PublicKey?>? FollowerKeys
+    {
+        get => _roster.FollowerKeys;
+        init => _roster.FollowerKeys = value;
+    }
 
-    /// <summary>C3: slots of which acks are kept, in the stream that has most: two windows.</summary>
-    public int AckedSlotCountMax => _streams.MostOf(static stream => stream.AckedSlotCount);
+    /// <summary>E7: tells whether the topic's policy admits a stream's publisher. Without it, kept batches wait for their publisher.</summary>
+    public Predicate<StreamHeader>? MayPublish
+    {
+        get => _streams.Policy;
+        init => _streams.Policy = value;
+    }
 
-    /// <summary>C3: acks of streams that are not known; at most <see cref="NodeLimits.UnknownAcksMax"/> of each witness.</summary>
-    public int UnknownAckCount => _unknownAcks.Count;
+    /// <summary>E5: tells whether stored records of a stream cannot be read, which the inventory then says.</summary>
+    internal Predicate<StreamId>? IsDamaged
+    {
+        get => _streams.IsDamaged;
+        set => _streams.IsDamaged = value;
+    }
+
+    /// <summary>It is null in a host that has no directory.</summary>
+    internal IDirectoryView? Directory
+    {
+        get => _streams.Directory;
+        set => _streams.Directory = value;
+    }
+
+    /// <summary>The newest committee that the witness knows.</summary>
+    public Committee Committee => _roster.Committee;
+
+    /// <summary>False for a follower and for a witness that has left. Neither acks.</summary>
+    public bool IsMember => _roster.IsMember;
+
+    /// <summary>Whether the witness was a member and is none now.</summary>
+    public bool HasLeft => _roster.HasLeft;
+
+    /// <summary>E10: whether the take-over is complete and durable, so that the witness may tell clients what it stores.</summary>
+    public bool HasTakenOver => _succession.DurableLevel == Committee.Epoch;
+
+    /// <summary>The peers from which the witness fetches.</summary>
+    public IReadOnlyList<WitnessIndex> Sources => _roster.Sources;
+
+    /// <summary>The votes and the progress of the take-over. It may be shown once all records so far are durable.</summary>
+    public CommitteeReport Report => _succession.Report;
+
+    /// <summary>H1: the key with which a member signs heads once it has taken over.</summary>
+    internal (WitnessIndex Index, ISigner Key)? HeadSigner =>
+        HasTakenOver && _roster.Signer is { } key && Committee.IndexOf(key.PublicKey) is { } index ? (index, key) : null;
 
     /// <summary>The last commit known durable.</summary>
     public Mark DurableMark => _recall.DurableMark;
@@ -98,11 +147,21 @@ public sealed partial class WitnessRole
     /// <summary>W9: what it may have forgotten; null when it never lost its memory.</summary>
     public LostMemoryRecord? LostMemory => _recall.Lost;
 
-    /// <summary>What is known of a stream above what is stored, for those who check; null when it is not known or forgotten.</summary>
-    internal StreamWitness? Find(StreamId stream) => _streams.Find(stream)?.Witness;
+    /// <summary>W10: the first evidence about each offender, by their keys.</summary>
+    public IReadOnlyCollection<VerifiedEvidence> Evidence => _offenders.Evidence;
 
-    /// <summary>W11: no incarnation at or below it joins afresh, for those who check.</summary>
-    internal bool IsRetired(StreamHeader header) => _incarnations.IsRetired(header);
+    /// <inheritdoc cref="TickSchedule.Plan"/>
+    internal int TicksUntilDue => _fetches.IsIdle && _acks.IsIdle && _streams.HeldBytes.IsEmpty && _streams.Waiting.Count == 0
+        && !_recall.IsAsking && _offenders.IsIdle && Purges.Exchange.IsIdle && _succession.IsIdle
+            ? _tips.TicksUntilDue
+            : 1;
+
+    /// <summary>W4: this very object waits for its predecessor: its memory is still wanted.</summary>
+    public bool Holds(VerifiedBatch batch)
+    {
+        ArgumentNullException.ThrowIfNull(batch);
+        return _streams.Find(batch.Reference.Stream)?.Witness.Holds(batch) == true;
+    }
 
     /// <summary>W9: the journal is replayed; a run begins. Acks that are above the stored tips are signed again once the run's record is durable.</summary>
     public void Start(Run run, WitnessEffects effects)
@@ -123,14 +182,14 @@ public sealed partial class WitnessRole
 
             foreach (AckStatement statement in stream.Witness.Claims)
             {
-                _open.Acks.Add((stream.Witness, statement));
+                _commits.Open.Acks.Add((stream.Witness, statement));
             }
         }
 
         // The journal does not say in which epoch an ack was given, so each is checked again (E7).
         if (Committee.Epoch != Epoch.Zero)
         {
-            BeginEpoch(effects);
+            Changes.BeginEpoch(effects);
         }
     }
 
@@ -138,8 +197,7 @@ public sealed partial class WitnessRole
     public void LoseMemory(WitnessEffects effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
-        _isLossDeclared = true;
-        LoseMemory(forgotten: default, effects);
+        _dataLoss.Declare(effects);
     }
 
     /// <summary>A batch was verified, and its publisher may publish in its topic. Rules W1 to W5.</summary>
@@ -148,7 +206,7 @@ public sealed partial class WitnessRole
         ArgumentNullException.ThrowIfNull(batch);
         ArgumentNullException.ThrowIfNull(effects);
         BatchStatement statement = batch.Statement.Statement;
-        if (IsPurged(statement.Header, effects))
+        if (Purges.IsPurged(statement.Header, effects))
         {
             effects.Refusals.Add(
                 new PublisherRefusal(statement.Header, new Refusal(batch.Reference.Slot, RefusalReason.Retired)));
@@ -156,58 +214,22 @@ public sealed partial class WitnessRole
             return;
         }
 
-        StreamWitness? known = _streams.Find(statement.Header.Id)?.Witness;
-        bool isFresh = known is not { ListedIn: not null } && known?.IsDecided(batch.Sequence) != true;
-        if (isFresh && !batch.Statement.IsSigned)
+        if (!_admission.Admits(batch, effects, out bool isFresh))
         {
-            effects.Ignored.Add(IgnoreReason.NotCovered);
             return;
         }
 
-        // C3: no memory is spent on a stream for a batch that could not even be held.
-        if (known is null && _streams.WhyNotBegun(statement) is { } reason)
-        {
-            effects.Refusals.Add(_streams.WithLimit(new(statement.Header, new Refusal(batch.Reference.Slot, reason))));
-            effects.Ignored.Add(reason switch
-            {
-                RefusalReason.TooFarAhead => IgnoreReason.TooFarAhead,
-                RefusalReason.OverLimit => IgnoreReason.TooManyStreams,
-                RefusalReason.ProvenFaulty => IgnoreReason.ProvenFaulty,
-                _ => IgnoreReason.OutOfWindow,
-            });
-            return;
-        }
-
-        // W11: a barred stream takes what is certified, and a second batch for an acked slot still proves its publisher faulty (W3).
-        // E6: so does one that is set aside. Its publisher opens a new incarnation if the others are no quorum (P6).
-        bool isBarred = (IsBarred(statement.Header) || known?.SetAside is not null) && known?.IsCertified(batch.Sequence) != true
-            && (known?.AckedAt(batch.Sequence)?.Digest ?? batch.Digest) == batch.Digest;
-        RefusalReason? whyNotLive = isBarred ? RefusalReason.Retired
-            : isFresh ? WhyNotLive(statement.Header, batch.Reference, effects)
-            : null;
-        if (whyNotLive is { } notLive)
-        {
-            if (known is not null)
-            {
-                known.IsBarred = _incarnations.IsClosed(statement.Header);
-            }
-
-            effects.Refusals.Add(_streams.WithLimit(_incarnations.Refuse(statement, notLive)));
-            effects.Ignored.Add(IgnoreReason.NotLive);
-            return;
-        }
-
-        KnownStream stream = StreamFor(statement.Header.Id, effects);
-        stream.Witness.OnBatch(batch, isFresh ? _incarnations : null, _open, effects);
+        KnownStream stream = _admission.StreamFor(statement.Header.Id, effects);
+        stream.Witness.OnBatch(batch, isFresh ? _incarnations : null, _commits.Open, effects);
         _offenders.Compare(stream, batch.Statement, effects);
         _streams.Links.Update(stream);
-        _tally.Certify(_open, effects);
+        _tally.Certify(_commits.Open, effects);
         _fetches.OnBatch(stream, batch);
 #if PLANTED
         if (Planted.Is("ack-before-flush") && !_recall.IsAsking)
         {
-            Show(_signer.Sign([.. _open.Acks], DurableMark, effects), effects);
-            _open.Acks.Clear();
+            Show(_signer.Sign([.. _commits.Open.Acks], DurableMark, effects), effects);
+            _commits.Open.Acks.Clear();
         }
 #endif
     }
@@ -220,23 +242,23 @@ public sealed partial class WitnessRole
         foreach (VerifiedAck ack in acks)
         {
             KnownStream? stream = _streams.Find(ack.Batch.Stream);
-            See(_recall.See(ack, stream?.Witness.Header), effects);
+            _dataLoss.Check(ack, stream?.Witness.Header, effects);
             if (ack.Epoch != Committee.Epoch)
             {
                 effects.Ignored.Add(IgnoreReason.OtherEpoch);
             }
             else if (stream is not null)
             {
-                stream.HeardAt = _now;
+                stream.HeardAt = _streams.NowMs;
                 _tally.Count(stream, ack, effects);
             }
             else if (!Purged.WasDropped(ack.Batch.Stream))
             {
-                KeepUnknown(ack, effects);
+                _admission.KeepUnknown(ack, effects);
             }
         }
 
-        _tally.Certify(_open, effects);
+        _tally.Certify(_commits.Open, effects);
     }
 
     /// <summary>W5: a verified certificate, with the verified statements that its sender showed of the slots that it covers.</summary>
@@ -249,100 +271,43 @@ public sealed partial class WitnessRole
     {
         ArgumentNullException.ThrowIfNull(certificate);
         ArgumentNullException.ThrowIfNull(effects);
-        See(_recall.See(certificate, HeaderOf(certificate.Batch.Stream)), effects);
+        _dataLoss.Check(certificate, effects);
         if (!Believes(certificate, effects))
         {
             effects.Ignored.Add(IgnoreReason.OtherEpoch);
             return;
         }
 
-        if (Purged.Count > 0 && !AdmitsCertificate(certificate.Batch.Stream, statements, tipOf, effects))
+        if (Purged.Count > 0 && !Purges.AdmitsCertificate(certificate.Batch.Stream, statements, tipOf, effects))
         {
             effects.Ignored.Add(IgnoreReason.NotLive);
             return;
         }
 
-        KnownStream stream = StreamFor(certificate.Batch.Stream, effects);
+        KnownStream stream = _admission.StreamFor(certificate.Batch.Stream, effects);
         _offenders.Compare(stream, certificate, statements, effects);
-        stream.Witness.OnCertificate(certificate, statements, _open, effects);
-        _tally.Certify(_open, effects);
+        stream.Witness.OnCertificate(certificate, statements, _commits.Open, effects);
+        _tally.Certify(_commits.Open, effects);
         _fetches.Want(stream);
     }
 
-    /// <summary>S3: a peer that was asked for what is missing named its floor.</summary>
-    /// <param name="peer">Whose.</param>
-    /// <param name="floor">Its lowest body; its lowest statement when it was asked without bodies.</param>
-    /// <param name="certificate">Its proof, verified.</param>
-    /// <param name="isOfStatements">It was asked without bodies.</param>
-    /// <param name="effects">What follows.</param>
-    public void OnFloor(WitnessIndex peer, Slot floor, VerifiedCertificate certificate, bool isOfStatements, WitnessEffects effects)
-    {
-        ArgumentNullException.ThrowIfNull(certificate);
-        ArgumentNullException.ThrowIfNull(effects);
-        if (_streams.Find(floor.Stream) is { Witness.IsBehind: true } stream)
-        {
-            _succession.TakeOver.OnFloor(peer, floor);
-            Sequence bodiesFrom = stream.Witness.BodiesFrom;
-            SkippingOf(stream).TrustsOneFloor = _succession.TakeOver.Merge?.TrustsOneFloor(stream, MayDelete) == true;
-            SkippingOf(stream).OnFloor(peer, floor, certificate, isOfStatements, isOfStatements && Believes(certificate, effects), _open, effects);
-            if (SkippingOf(stream).TrustsOneFloor && stream.Witness.BodiesFrom > bodiesFrom)
-            {
-                _fetches.StartOver(stream);
-            }
-        }
-    }
-
-    /// <summary>S3: a peer that was asked for a slot stores nothing so high.</summary>
-    public void OnLacking(WitnessIndex peer, Slot slot)
-    {
-        if (_streams.Find(slot.Stream) is { Witness.IsBehind: true } stream)
-        {
-            SkippingOf(stream).OnLacking(peer, slot.Sequence);
-        }
-    }
-
-    /// <summary>S2: a peer says that it stores a stream up to this slot.</summary>
-    public void OnPeerTip(WitnessIndex peer, Slot tip) => _streams.Find(tip.Stream)?.OnPeerTip(_roster, peer, tip.Sequence);
-
-    /// <summary>S2: returns the slot from which retention must keep everything, because other witnesses may still need it.</summary>
-    public Sequence ReplicatedEnd(StreamId stream)
-    {
-        if (_streams.Find(stream) is not { Witness.StoredTip: { } tip } known)
-        {
-            return default;
-        }
-
-        // A peer does not repeat a tip that was lost on the way, once the digests are equal.
-        foreach (WitnessIndex peer in known.ReplicatedEnd <= tip.Sequence ? Committee.Members.Where(_tips.HasSameTips) : [])
-        {
-            known.OnPeerTip(_roster, peer, tip.Sequence);
-        }
-
-        return known.ReplicatedEnd;
-    }
-
     /// <summary>All records emitted so far are in this commit or an earlier one.</summary>
-    public void OnSealed(Mark mark)
-    {
-        _sealed.Enqueue((mark, _open));
-        _open = new CommitGroup();
-    }
+    public void OnSealed(Mark mark) => _commits.Seal(mark);
 
     /// <summary>This commit is durable, and so are all before it: acks leave, tips rise.</summary>
     public void OnDurable(Mark mark, WitnessEffects effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
         _recall.DurableMark = mark;
-        while (_sealed.TryPeek(out (Mark Mark, CommitGroup Group) next) && next.Mark <= mark)
+        while (_commits.TryTake(mark, out CommitGroup? group))
         {
-            _sealed.Dequeue();
-            Show(_signer.Sign(next.Group.Acks, mark, effects), effects);
-            RaiseTips(next.Group, effects);
-            _succession.OnDurable(next.Group, _open, effects);
+            Show(_signer.Sign(group.Acks, mark, effects), effects);
+            RaiseTips(group, effects);
+            _succession.OnDurable(group, _commits.Open, effects);
         }
 
-        _tally.Certify(_open, effects);
-        FollowDecision(effects);
+        _tally.Certify(_commits.Open, effects);
+        Changes.FollowDecision(effects);
     }
 
     /// <summary>W9: what a peer holds of mine, its question for what I hold of it, or its answer to mine.</summary>
@@ -357,14 +322,14 @@ public sealed partial class WitnessRole
         ArgumentNullException.ThrowIfNull(effects);
         foreach (VerifiedAck ack in mine)
         {
-            See(_recall.See(ack, HeaderOf(ack.Batch.Stream)), effects);
+            _dataLoss.Check(ack, effects);
         }
 
         _succession.TakeOver.OnConnected(peer, effects);
         if (_recall.OnRecall(peer, asks, answers, effects))
         {
             Show(_signer.SignWithheld(DurableMark, effects), effects);
-            _tally.Certify(_open, effects);
+            _tally.Certify(_commits.Open, effects);
         }
     }
 
@@ -376,7 +341,7 @@ public sealed partial class WitnessRole
         _succession.TakeOver.OnConnected(peer, effects);
         _tips.OnPeerConnected(peer, effects);
         _acks.OnPeerConnected(peer, effects);
-        PurgeExchange.OnPeerConnected(peer);
+        Purges.Exchange.OnPeerConnected(peer);
 #if PLANTED
         effects.PeerResends.RemoveAll(_ => Planted.Is("acks-not-exchanged"));
 #endif
@@ -407,14 +372,14 @@ public sealed partial class WitnessRole
     public void OnTick(long now, WitnessEffects effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
-        _streams.NowMs = _now = now;
-        OnPurgeTick(effects);
+        _streams.NowMs = now;
+        Purges.OnTick(effects);
         _incarnations.OnTick(now);
         _offenders.OnTick(effects);
         if (_recall.OnTick(now, effects))
         {
             Show(_signer.SignWithheld(DurableMark, effects), effects);
-            _tally.Certify(_open, effects);
+            _tally.Certify(_commits.Open, effects);
         }
 
         _tips.OnTick(_offenders.Digest, effects);
@@ -422,21 +387,15 @@ public sealed partial class WitnessRole
 #if PLANTED
         effects.PeerResends.RemoveAll(_ => Planted.Is("acks-not-exchanged"));
 #endif
-        OnCommitteeTick(effects);
+        Changes.OnTick(effects);
         _fetches.OnTick(effects);
         foreach (StreamId held in _streams.HeldBytes.Some(AgainMax))
         {
-            ResumeWaiting(held, effects);
+            _admission.ResumeWaiting(held, effects);
         }
 
-        ForgetHearsay();
+        _admission.ForgetHearsay();
     }
-
-    /// <inheritdoc cref="TickSchedule.Plan"/>
-    internal int TicksUntilDue => _fetches.IsIdle && _acks.IsIdle && _streams.HeldBytes.IsEmpty && _streams.Waiting.Count == 0
-        && !_recall.IsAsking && _offenders.IsIdle && PurgeExchange.IsIdle && _succession.IsIdle
-            ? _tips.TicksUntilDue
-            : 1;
 
     /// <summary>W8: more bytes have arrived on a fetch's connection. A fetch on a slow line is given time by this.</summary>
     public void OnFetchBytes(FetchOrder order, long bytes) => _fetches.OnBytes(order, bytes);
@@ -451,8 +410,8 @@ public sealed partial class WitnessRole
         ArgumentNullException.ThrowIfNull(effects);
         if (order.IsToKeep)
         {
-            _succession.TakeOver.OnFetchEnded(order, _open, effects);
-            ResumeWaiting(order.Stream, effects);
+            _succession.TakeOver.OnFetchEnded(order, _commits.Open, effects);
+            _admission.ResumeWaiting(order.Stream, effects);
         }
         else
         {
@@ -460,91 +419,81 @@ public sealed partial class WitnessRole
         }
     }
 
-    /// <summary>C2: a verified certificate shows another batch in a slot than the one that is stored there.</summary>
-    /// <param name="stored">The stored certificate that covers the slot.</param>
-    /// <param name="statements">Of the slots from that one to the stored certificate's own.</param>
-    /// <param name="other">Of another batch in the first of these slots.</param>
-    /// <param name="effects">What follows.</param>
-    public void OnStoredFork(VerifiedCertificate stored, IReadOnlyList<VerifiedStatement> statements, VerifiedCertificate other, WitnessEffects effects)
+    /// <summary>S5: lets the witness fetch only the streams for which its disk has room.</summary>
+    internal void FetchOnlyIf(Predicate<StreamHeader> hasRoom) => _fetches.HasRoomFor = hasRoom;
+
+    /// <summary>
+    /// X1: signs a consent. After the take-over no earlier committee can certify it, so whoever reads it knows its
+    /// epoch.
+    /// </summary>
+    internal Signature? SignConsent(byte[] statement) => HasTakenOver ? _roster.Signer?.Sign(statement) : null;
+
+    /// <summary>E8: tells whether a certificate counts now. If it does not, the peers are asked about its batch.</summary>
+    public bool Believes(VerifiedCertificate certificate, WitnessEffects effects)
     {
-        ArgumentNullException.ThrowIfNull(stored);
-        ArgumentNullException.ThrowIfNull(statements);
-        ArgumentNullException.ThrowIfNull(other);
+        ArgumentNullException.ThrowIfNull(certificate);
         ArgumentNullException.ThrowIfNull(effects);
-        See(_recall.See(other, HeaderOf(other.Batch.Stream)), effects);
-        _offenders.Compare(other.Batch.Slot, stored, statements.Skip(1).Reverse(), other, [], effects);
+        return _succession.Believes(certificate, effects);
     }
 
-    /// <summary>W3, S5: a batch that finds no room still proves its publisher faulty if another one was acked in its slot.</summary>
-    internal void OnBatchWithoutRoom(VerifiedStatement offered, WitnessEffects effects)
+    /// <summary>E8: a body that came with a certificate of an earlier epoch. It is taken only if that certificate was.</summary>
+    public void OnCoveredBatch(VerifiedBatch batch, WitnessEffects effects)
     {
-        StreamWitness? stream = Find(offered.Reference.Stream);
-        if (stream?.AckedAt(offered.Reference.Sequence) is { } acked && acked.Digest != offered.Digest)
+        ArgumentNullException.ThrowIfNull(batch);
+        if (_streams.Find(batch.Reference.Stream)?.Witness.IsCoveredBy(batch.Reference) == true)
         {
-            stream.Prove(acked, offered, effects);
+            OnBatch(batch, effects);
         }
     }
 
-    /// <summary>C2: the stored tip's certificate, which a <see cref="TipFork"/> asked for.</summary>
-    public void OnTipFork(VerifiedCertificate tip, TipFork fork, WitnessEffects effects)
-    {
-        ArgumentNullException.ThrowIfNull(tip);
-        ArgumentNullException.ThrowIfNull(fork);
-        ArgumentNullException.ThrowIfNull(effects);
-        _offenders.Compare(fork.Tip.Slot, tip, [], fork.Other, fork.Chain, effects);
-    }
+    /// <summary>Returns the use of the limits that only grow. It looks at every publisher.</summary>
+    internal LimitUse[] UsedLimits() => _streams.UsedLimits();
 
-    /// <summary>W3: the stored statement of a slot that a <see cref="StoredSlotOffer"/> asked for differs from the offered one.</summary>
-    public void OnStoredConflict(VerifiedStatement stored, VerifiedStatement offered, WitnessEffects effects)
-    {
-        ArgumentNullException.ThrowIfNull(stored);
-        ArgumentNullException.ThrowIfNull(offered);
-        if (!Purged.Covers(stored.Statement.Header))
-        {
-            StreamFor(stored.Reference.Stream, effects).Witness.Prove(stored, offered, effects);
-        }
-    }
+    // The simulator's checkers and the tests read what follows. The checkers count for themselves, and trust no counter.
 
-    /// <summary>W10: the first evidence about each offender, by their keys.</summary>
-    public IReadOnlyCollection<VerifiedEvidence> Evidence => _offenders.Evidence;
+    /// <summary>Streams known, in no order.</summary>
+    public int StreamCount => _streams.Count;
 
-    /// <summary>W10: evidence from a peer. The first about an offender is kept and passed on.</summary>
-    public void OnEvidence(VerifiedEvidence evidence, WitnessEffects effects)
-    {
-        ArgumentNullException.ThrowIfNull(evidence);
-        ArgumentNullException.ThrowIfNull(effects);
-        KnownStream? stream = _streams.Find(evidence.Slot.Stream);
-        if (_offenders.Keep(evidence, stream is not null, effects) && evidence.Witness is null)
-        {
-            stream?.Witness.RestoreEvidence();
-        }
-    }
+    /// <summary>W4: bodies that wait for a predecessor. Unit: bytes.</summary>
+    public long HeldBodyBytes => _streams.HeldBytes.Value;
 
-    private void Resume(KnownStream stream, WitnessEffects effects)
-    {
-        stream.Witness.Resume(_open, effects);
-        _streams.Links.Update(stream);
-    }
+    /// <summary>C3: slots of which something is kept, in the stream that has most.</summary>
+    public int SlotCountMax => _streams.MostOf(static stream => stream.Witness.SlotCount);
 
-    /// <summary>W9: a root of mine that I do not remember ends my acking wherever I may have acked before.</summary>
-    private void See(Run? forgotten, WitnessEffects effects)
-    {
-        if (forgotten is { } run)
-        {
-            LoseMemory(run, effects);
-        }
-    }
+    /// <summary>C3: slots of which acks are kept, in the stream that has most: two windows.</summary>
+    public int AckedSlotCountMax => _streams.MostOf(static stream => stream.AckedSlotCount);
 
-    private StreamHeader? HeaderOf(StreamId stream) => _streams.Find(stream)?.Witness.Header;
+    /// <summary>C3: acks of streams that are not known; at most <see cref="NodeLimits.UnknownAcksMax"/> of each witness.</summary>
+    public int UnknownAckCount => _admission.UnknownAcks.Count;
 
-    private void LoseMemory(Run forgotten, WitnessEffects effects)
-    {
-        _recall.LoseMemory(forgotten, effects);
-        foreach (KnownStream stream in _streams.All)
-        {
-            stream.Witness.Silence();
-        }
-    }
+    /// <summary>C3: the most entries that are held of one peer's inventory, for those who check.</summary>
+    internal int PendingEntriesMax => _succession.TakeOver.PendingEntriesMax;
+
+    internal IEnumerable<StreamWitness> Streams => _streams.All.Select(stream => stream.Witness);
+
+    /// <summary>C3: the acks that wait for their streams, by sender and the oldest first.</summary>
+    internal IEnumerable<VerifiedAck> UnknownAcks => _admission.UnknownAcks.All;
+
+    /// <summary>W4: the held batches of all streams.</summary>
+    internal IEnumerable<VerifiedBatch> HeldBatches => _streams.HeldBytes.Batches;
+
+    /// <summary>W8: the digest over all stored tips.</summary>
+    internal Digest TipsDigest => _tips.Digest;
+
+    internal PurgedTopics Purged => _streams.Purged;
+
+    /// <summary>What is known of a stream above what is stored, for those who check; null when it is not known or forgotten.</summary>
+    internal StreamWitness? Find(StreamId stream) => _streams.Find(stream)?.Witness;
+
+    /// <summary>W11: no incarnation at or below it joins afresh, for those who check.</summary>
+    internal bool IsRetired(StreamHeader header) => _incarnations.IsRetired(header);
+
+    /// <summary>S2: the slot below which the peers' tips show a stream replicated. Asking changes nothing.</summary>
+    internal Sequence? ShownEnd(StreamId stream) => _streams.Find(stream)?.ReplicatedEnd;
+
+    /// <summary>C1: the ack of a witness that counts in a slot, or null.</summary>
+    internal VerifiedAck? AckOf(WitnessIndex witness, Slot slot) =>
+        _streams.Find(slot.Stream) is { AckedSlotCount: > 0 } stream ? stream.Collector.AckOf(witness, slot.Sequence) : null;
 
     /// <summary>W1: the acks are durable and signed: they count, and are shown to whoever asks.</summary>
     private void Show(List<VerifiedAck> signed, WitnessEffects effects)
@@ -566,7 +515,7 @@ public sealed partial class WitnessRole
         foreach ((StreamWitness witness, VerifiedCertificate certificate) in group.Tips)
         {
             KnownStream stream = _streams.Find(witness.Id)!;
-            witness.OnTipDurable(certificate, _open, effects);
+            witness.OnTipDurable(certificate, _commits.Open, effects);
             stream.OnRisen();
             _succession.TakeOver.Merge?.OnStored(witness.Header!);
             _streams.CountIn(witness);
@@ -574,7 +523,7 @@ public sealed partial class WitnessRole
             Releases.OnStored(witness.Header!);
             foreach (KnownStream linked in _streams.Links.WaitingFor(witness.Id))
             {
-                Resume(linked, effects);
+                _admission.Resume(linked, effects);
             }
         }
     }

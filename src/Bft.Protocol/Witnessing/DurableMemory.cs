@@ -136,13 +136,13 @@ public sealed class DurableMemory
                 _succession.RestoreTakenOver(takenOver.Epoch);
                 break;
             case KeptRecord kept:
-                _streams.Find(kept.Batch.Stream)?.Witness.RestoreKept(kept.Batch);
+                _streams.Find(kept.Batch.Stream)?.Witness.KeptSlots.RestoreKept(kept.Batch);
                 break;
             case BarredRecord barred:
                 _incarnations.RestoreBarred(barred.Header);
                 break;
             case ReservedRecord { Original: var original }:
-                _streams.For(original.Reference.Stream).Witness.RestoreReserved(original);
+                _streams.For(original.Reference.Stream).Witness.KeptSlots.RestoreReserved(original);
                 break;
             case SetAsideRecord { Tip: var tip }:
                 _streams.For(tip.Stream).Witness.SetAsideUpTo(tip, effects: null);

@@ -69,6 +69,9 @@ internal sealed class SlotWindow(StreamId stream, ClusterLimits limits)
     /// <summary>The states there are, lowest slot first.</summary>
     public IEnumerable<(Sequence Sequence, SlotState Slot)> Known => _slots.OrderBy(pair => pair.Key).Select(pair => (pair.Key, pair.Value));
 
+    /// <summary>The slots above the highest recorded certificate, lowest first.</summary>
+    public IEnumerable<SlotState> AboveTip => Count == 0 ? [] : Known.Where(known => known.Sequence >= RecordedEnd).Select(known => known.Slot);
+
     /// <summary>Tells whether a slot above the recorded ones meets a condition, without sorting them.</summary>
     public bool Any(Predicate<SlotState> isMet) => _slots.Any(pair => pair.Key >= RecordedEnd && isMet(pair.Value));
 

@@ -6,12 +6,14 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>One witness's part in one stream: what it acks, holds, adopts and stores. Rules W1 to W5 and W7.</summary>
-internal sealed partial class StreamWitness : IOfStream
+internal sealed class StreamWitness : IOfStream
 {
     private readonly SlotWindow _window;
     private readonly IWholeWitness _witness;
     private Digest _storedDigest; // of the stored tip
     private GivenUp? _givenUp; // null in most streams
+    private SetAsideRecord? _setAside; // null in almost all streams
+    private bool _hasOldAcks;
 
     public StreamWitness(StreamId id, IWholeWitness witness)
     {
@@ -395,7 +397,68 @@ internal sealed partial class StreamWitness : IOfStream
     /// <summary>W9: evidence about the publisher in this stream is replayed.</summary>
     public void RestoreEvidence() => IsPublisherProven = true;
 
-    private HeldBatches Held => new(_window, _witness.HeldBytes, _witness.UncertifiedSlots.IsShared(_witness.Directory));
+    /// <summary>The highest batch whose certificate is recorded, durable or about to be.</summary>
+    public BatchRef? RecordedTip => _window.RecordedTip;
+
+    /// <summary>Batches are taken only below this slot (C3).</summary>
+    public ulong Limit => _window.Limit;
+
+    /// <summary>E6: a tip that could not be copied in a take-over. Nothing is acked until it is stored, and then this is null.</summary>
+    public BatchRef? SetAside => _setAside?.Tip.Sequence >= _window.RecordedEnd ? _setAside.Tip : null;
+
+    /// <summary>E6: the batches below a peer's tip are kept only below this slot. A correct tip is at most two windows above one that is set aside.</summary>
+    public ulong KeepLimit => SetAside is { } tip ? tip.Sequence.Value + 1 + (2 * _window.Size) : Limit;
+
+    /// <summary>E5: the batches above the tip that this witness has acked, kept or reserved.</summary>
+    public IEnumerable<BatchRef> OpenBatches => _window.AboveTip.SelectMany(slot => slot.Kept.Concat(slot.Reserved).Append(slot.Acked))
+        .OfType<VerifiedStatement>().Select(statement => statement.Reference).Distinct();
+
+    public IEnumerable<VerifiedStatement> ReservedOriginals => _window.AboveTip.SelectMany(slot => slot.Reserved);
+
+    /// <summary>Whether something here may be acked once the take-over allows it.</summary>
+    public bool IsWaitingForTakeOver => _hasOldAcks || _window.Any(slot => slot is { Acked: null, Kept.Count: > 0 });
+
+    /// <summary>The batch that would be acked next if the incarnation were listed: one that is held, or the only one that is kept.</summary>
+    public BatchRef? NextToAck => _window.Find(NextOpen) is { Acked: null, Covered: null } slot
+        ? (slot.Held?.Statement ?? slot.OnlyKept)?.Reference
+        : null;
+
+    /// <summary>Tells whether a certificate decides the slot.</summary>
+    public bool IsCertified(Sequence sequence) => sequence < _window.RecordedEnd || _window.IsReached(sequence);
+
+    public bool IsCoveredBy(BatchRef batch) => _window.Find(batch.Sequence)?.Covered == batch.Digest;
+
+    public bool IsKept(BatchRef batch) => _window.Find(batch.Sequence)?.KeptOf(batch.Digest) is not null;
+
+    public VerifiedBatch? HeldOf(BatchRef batch) => _window.Find(batch.Sequence)?.Held is { } held && held.Digest == batch.Digest ? held : null;
+
+    public bool IsReserved(BatchRef batch) => _window.Find(batch.Sequence)?.ReservedOf(batch.Digest) is not null;
+
+    /// <summary>E6: sets the stream aside up to a tip, unless it is already. Without effects, the record is being replayed.</summary>
+    public void SetAsideUpTo(BatchRef tip, WitnessEffects? effects)
+    {
+        if (tip.Sequence >= _window.RecordedEnd && !(SetAside?.Sequence >= tip.Sequence))
+        {
+            _setAside = new SetAsideRecord(tip);
+            effects?.Records.Add(_setAside);
+        }
+    }
+
+    /// <summary>E5: no ack of an earlier epoch is shown any more, and none is signed again before its renewal.</summary>
+    public void CloseEpoch()
+    {
+        Silence();
+        _hasOldAcks |= OldAcks.Outdate();
+    }
+
+    /// <summary>A statement says whose stream this is.</summary>
+    public void Name(StreamHeader header) => Header ??= header;
+
+    public HeldBatches Held => new(_window, _witness.HeldBytes, _witness.UncertifiedSlots.IsShared(_witness.Directory));
+
+    public KeptSlots KeptSlots => new(this, _window, _witness);
+
+    private OldAcks OldAcks => new(this, _window, _witness);
 
     private Adoption Adoption => new(_window, Held);
 
@@ -417,7 +480,7 @@ internal sealed partial class StreamWitness : IOfStream
     }
 
     /// <summary>W5: a certificate beats everything else; the covered batch is stored, and not acked.</summary>
-    private void OnCoveredBatch(SlotState slot, VerifiedBatch batch, CommitGroup group, WitnessEffects effects)
+    public void OnCoveredBatch(SlotState slot, VerifiedBatch batch, CommitGroup group, WitnessEffects effects)
     {
         if (slot.IsCoveredRecorded)
         {
@@ -487,5 +550,17 @@ internal sealed partial class StreamWitness : IOfStream
         }
 
         AckHeld(group, effects);
+    }
+
+    /// <summary>E7: tells whether fresh acks may be given now. Before that, it signs the acks of earlier epochs again.</summary>
+    private bool MayAck(CommitGroup group, WitnessEffects effects)
+    {
+        if (SetAside is not null || !_witness.MayAck(this) || (_hasOldAcks && !OldAcks.TryRenew(group, effects)))
+        {
+            return false;
+        }
+
+        _hasOldAcks = false;
+        return true;
     }
 }

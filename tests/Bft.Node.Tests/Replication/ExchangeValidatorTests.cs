@@ -98,15 +98,15 @@ public sealed class ExchangeValidatorTests : IDisposable
     [Fact]
     public void S2_tips_of_stored_slots_reach_the_core_with_the_next_heartbeat_or_in_a_full_group()
     {
-        _witness.Role.OnPeerTip(new WitnessIndex(2), _stream[3].Reference.Slot);
+        _witness.Role.Floors.OnPeerTip(new WitnessIndex(2), _stream[3].Reference.Slot);
         Assert.Equal(default, _validator.Take(Tip(_stream[2])));
 
         _witness.Do(_validator.Take(new HeartbeatFrame()).Input!.Apply);
-        Assert.Equal(new Sequence(3), _witness.Role.ReplicatedEnd(_stream.Id));
+        Assert.Equal(new Sequence(3), _witness.Role.Floors.ReplicatedEnd(_stream.Id));
 
         TipFrame tip = Tip(_stream[3]);
         _witness.Do(Assert.Single(Enumerable.Range(0, 300).Select(_ => _validator.Take(tip).Input).OfType<CoreInput>()).Apply);
-        Assert.Equal(new Sequence(4), _witness.Role.ReplicatedEnd(_stream.Id));
+        Assert.Equal(new Sequence(4), _witness.Role.Floors.ReplicatedEnd(_stream.Id));
     }
 
     /// <summary>It is repaired, and the tip comes again: who tells it did nothing wrong.</summary>

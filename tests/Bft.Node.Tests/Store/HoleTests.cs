@@ -21,7 +21,7 @@ public sealed class HoleTests : IDisposable
         _stream.AppendMany(16);
         _witness = new StoringWitness(_cluster, _disk);
         Store(0, 1, 2);
-        _witness.Do((role, effects) => role.OnCommittee(_cluster.Restored(), effects));
+        _witness.Do((role, effects) => role.Changes.OnCommittee(_cluster.Restored(), effects));
         _witness.Certify(_cluster, _stream[15]);
     }
 
@@ -93,7 +93,7 @@ public sealed class HoleTests : IDisposable
         foreach (int peer in (int[])[1, 2])
         {
             Slot slot = new(_stream.Id, new Sequence((ulong)floor));
-            _witness.Do((role, effects) => role.OnFloor(new WitnessIndex(peer), slot, proof, isOfStatements, effects));
+            _witness.Do((role, effects) => role.Floors.OnFloor(new WitnessIndex(peer), slot, proof, isOfStatements, effects));
         }
     }
 

@@ -235,8 +235,8 @@ public sealed class RetentionTests : IDisposable
 
         void ShowTips(TestStream stream, int slot)
         {
-            witness.Role.OnPeerTip(new WitnessIndex(1), stream[slot].Reference.Slot);
-            witness.Role.OnPeerTip(new WitnessIndex(2), stream[slot].Reference.Slot);
+            witness.Role.Floors.OnPeerTip(new WitnessIndex(1), stream[slot].Reference.Slot);
+            witness.Role.Floors.OnPeerTip(new WitnessIndex(2), stream[slot].Reference.Slot);
         }
     }
 
@@ -251,8 +251,8 @@ public sealed class RetentionTests : IDisposable
             witness.Pass(2_000);
         }
 
-        witness.Role.OnPeerTip(new WitnessIndex(1), copied[1].Reference.Slot);
-        witness.Role.OnPeerTip(new WitnessIndex(2), copied[1].Reference.Slot);
+        witness.Role.Floors.OnPeerTip(new WitnessIndex(1), copied[1].Reference.Slot);
+        witness.Role.Floors.OnPeerTip(new WitnessIndex(2), copied[1].Reference.Slot);
         witness.Pass(10_000);
         Assert.Equal((Sequence.Zero, Sequence.Zero), (witness.Log(waiting).Floor, witness.Log(copied).Floor));
 

@@ -144,7 +144,7 @@ public sealed class SkippingTests : IDisposable
         witness.Certify(_cluster, _stream[9]);
     }
 
-    private void Name(StoringWitness witness, int peer, int floor, bool isOfStatements = false) => witness.Do((role, effects) => role.OnFloor(
+    private void Name(StoringWitness witness, int peer, int floor, bool isOfStatements = false) => witness.Do((role, effects) => role.Floors.OnFloor(
         new WitnessIndex(peer), new Slot(_stream.Id, new Sequence((ulong)floor)), _cluster.Certify(_stream[floor - 1].Reference), isOfStatements, effects));
 
     private void NameStatements(StoringWitness witness, int peer, int floor) => Name(witness, peer, floor, isOfStatements: true);

@@ -106,7 +106,7 @@ internal sealed class StoringWitness : IDisposable
     {
         if (HasPeers)
         {
-            Journal.OnTick(_now, Role.ReplicatedEnd);
+            Journal.OnTick(_now, Role.Floors.ReplicatedEnd);
         }
         else
         {

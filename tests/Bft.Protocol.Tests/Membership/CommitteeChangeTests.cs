@@ -121,11 +121,11 @@ public sealed class CommitteeChangeTests : IDisposable
         }
 
         role.Start(new Run(1), new WitnessEffects());
-        role.OnCommittee(After(First, 0, 1, 2, 4), new WitnessEffects());
+        role.Changes.OnCommittee(After(First, 0, 1, 2, 4), new WitnessEffects());
         List<BatchRef> tips = [];
         for (InventoryCursor? cursor = new(new Epoch(1), 7); cursor is { } from;)
         {
-            Assert.True(CommitteeMessage.TryParse(First.Cluster, role.PageFor(new InventoryRequest(from))!.Encode(), out CommitteeMessage? page));
+            Assert.True(CommitteeMessage.TryParse(First.Cluster, role.Changes.PageFor(new InventoryRequest(from))!.Encode(), out CommitteeMessage? page));
             tips.AddRange(((InventoryPage)page).Tips);
             cursor = ((InventoryPage)page).Next;
         }
@@ -268,14 +268,14 @@ public sealed class CommitteeChangeTests : IDisposable
     private static string? Approve(TestWitness witness, CommitteeChange change, uint attempt)
     {
         string? refusal = null;
-        witness.Do((role, effects) => refusal = role.Approve(Votes.Propose(change, attempt), effects));
+        witness.Do((role, effects) => refusal = role.Changes.Approve(Votes.Propose(change, attempt), effects));
         return refusal;
     }
 
     private void Show(TestWitness witness, Votes votes)
     {
         Assert.True(votes.TryVerify(First, Ed25519.Instance, out VerifiedVotes? verified, out _));
-        witness.Do((role, effects) => role.OnVotes([verified], effects));
+        witness.Do((role, effects) => role.Changes.OnVotes([verified], effects));
         witness.Flush();
     }
 }

@@ -641,8 +641,8 @@ public sealed class ExchangeTests : IDisposable
     public void W10_evidence_of_a_peer_is_kept_and_passed_on_once_per_offender()
     {
         VerifiedEvidence evidence = EvidenceOf(publisher: 0);
-        _witness.Do((role, effects) => role.OnEvidence(evidence, effects));
-        _witness.Do((role, effects) => role.OnEvidence(evidence, effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(evidence, effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(evidence, effects));
 
         Assert.Single(_witness.Out.Evidence);
         Assert.Single(_witness.Journal.OfType<EvidenceRecord>());
@@ -655,7 +655,7 @@ public sealed class ExchangeTests : IDisposable
     public void W10_evidence_of_a_peer_ends_the_fresh_acks_in_a_stream_that_is_known()
     {
         _witness.OnBatch(_stream[0]);
-        _witness.Do((role, effects) => role.OnEvidence(EvidenceOf(publisher: 0), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(EvidenceOf(publisher: 0), effects));
         _witness.OnBatch(_stream[1]);
 
         Assert.Equal(_stream[0], Assert.Single(_witness.BatchRecords).Batch);
@@ -666,7 +666,7 @@ public sealed class ExchangeTests : IDisposable
     public void W10_what_was_held_by_then_is_not_acked_when_its_predecessor_is_stored()
     {
         _witness.OnBatch(_stream[1]);
-        _witness.Do((role, effects) => role.OnEvidence(EvidenceOf(publisher: 0), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(EvidenceOf(publisher: 0), effects));
         _witness.OnCertificate(_cluster.Certify(_stream[0].Reference));
         _witness.OnBatch(_stream[0]);
         _witness.Flush();
@@ -681,7 +681,7 @@ public sealed class ExchangeTests : IDisposable
         _witness.OnBatch(_stream[0]);
         WitnessEquivocation equivocation = new(Ack(_stream[0]), Ack(_stream.Batch(0, Ancestor.None, "other")));
         Assert.True(new EvidenceVerifier(_cluster.Committee, Ed25519.Instance).TryVerify(equivocation, out VerifiedEvidence? evidence, out _));
-        _witness.Do((role, effects) => role.OnEvidence(evidence, effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(evidence, effects));
         _witness.OnBatch(_stream[1]);
 
         Assert.Equal(2, _witness.BatchRecords.Count());
@@ -692,19 +692,19 @@ public sealed class ExchangeTests : IDisposable
     [Fact]
     public void W10_more_evidence_about_one_publisher_is_kept_only_in_a_stream_that_is_known()
     {
-        _witness.Do((role, effects) => role.OnEvidence(EvidenceOf(publisher: 0), effects));
-        _witness.Do((role, effects) => role.OnEvidence(EvidenceOf(publisher: 0, topic: "other"), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(EvidenceOf(publisher: 0), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(EvidenceOf(publisher: 0, topic: "other"), effects));
         Assert.Single(_witness.Out.Evidence);
 
         _witness.OnBatch(_cluster.Stream(topic: "other").Append());
-        _witness.Do((role, effects) => role.OnEvidence(EvidenceOf(publisher: 0, topic: "other"), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(EvidenceOf(publisher: 0, topic: "other"), effects));
         Assert.Equal(2, _witness.Out.Evidence.Count);
     }
 
     [Fact]
     public void W10_nothing_uncertified_is_fetched_of_a_publisher_that_is_proven_faulty()
     {
-        _witness.Do((role, effects) => role.OnEvidence(EvidenceOf(publisher: 0), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(EvidenceOf(publisher: 0), effects));
         _witness.OnAcks(_cluster.Ack(1, _stream[0].Reference), _cluster.Ack(2, _stream[0].Reference));
         _witness.OnTicks(200);
 
@@ -717,7 +717,7 @@ public sealed class ExchangeTests : IDisposable
         int[] publishers = [0, 1, 2];
         foreach (int publisher in publishers)
         {
-            _witness.Do((role, effects) => role.OnEvidence(EvidenceOf(publisher), effects));
+            _witness.Do((role, effects) => role.Conflicts.OnEvidence(EvidenceOf(publisher), effects));
         }
 
         _witness.Flush();
@@ -731,7 +731,7 @@ public sealed class ExchangeTests : IDisposable
     [Fact]
     public void W8_evidence_is_told_again_to_a_peer_whose_digest_differs_ever_more_slowly()
     {
-        _witness.Do((role, effects) => role.OnEvidence(EvidenceOf(publisher: 0), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(EvidenceOf(publisher: 0), effects));
         _witness.OnTicks(50);
         Digest mine = _witness.Out.PeerHeartbeat!.Offenders;
         for (int i = 0; i < 100; i++)
@@ -766,13 +766,13 @@ public sealed class ExchangeTests : IDisposable
     [Fact]
     public void W8_evidence_is_told_piece_by_piece_and_news_at_the_next_heartbeat()
     {
-        _witness.Do((role, effects) => role.OnEvidence(EvidenceOf(publisher: 0), effects));
-        _witness.Do((role, effects) => role.OnEvidence(EvidenceOf(publisher: 1), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(EvidenceOf(publisher: 0), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(EvidenceOf(publisher: 1), effects));
         Beat(75);
         Assert.Equal(2, _witness.Out.PeerEvidence.Select(told => told.Evidence.Offender).Distinct().Count());
         _witness.Forget();
 
-        _witness.Do((role, effects) => role.OnEvidence(EvidenceOf(publisher: 2), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnEvidence(EvidenceOf(publisher: 2), effects));
         Beat(1);
         Assert.Single(_witness.Out.PeerEvidence);
 
@@ -815,7 +815,7 @@ public sealed class ExchangeTests : IDisposable
         Store();
         VerifiedBatch other = _stream.Batch(0, Ancestor.None, "other");
         VerifiedCertificate stored = _cluster.Certify(_stream[0].Reference, null, 1, 2, 3);
-        _witness.Do((role, effects) => role.OnStoredFork(stored, [_stream[0].Statement], _cluster.Certify(other.Reference, null, 1, 2, 3), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnStoredFork(stored, [_stream[0].Statement], _cluster.Certify(other.Reference, null, 1, 2, 3), effects));
 
         Assert.Equal([1, 2, 3], _witness.Out.Evidence.Select(evidence => evidence.Witness!.Value.Value).Order());
         AssertHold(_witness.Out.Evidence);
@@ -827,7 +827,7 @@ public sealed class ExchangeTests : IDisposable
         Store();
         VerifiedBatch other = _stream.Batch(0, Ancestor.None, "other");
         VerifiedCertificate above = _cluster.Certify(_stream[1].Reference, 1, 1, 2, 3);
-        _witness.Do((role, effects) => role.OnStoredFork(above, [_stream[0].Statement, _stream[1].Statement], _cluster.Certify(other.Reference, null, 1, 2, 3), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnStoredFork(above, [_stream[0].Statement, _stream[1].Statement], _cluster.Certify(other.Reference, null, 1, 2, 3), effects));
 
         Assert.Empty(_witness.Out.Evidence);
     }
@@ -911,7 +911,7 @@ public sealed class ExchangeTests : IDisposable
         VerifiedBatch other = _stream.Batch(0, Ancestor.None, "other");
         VerifiedCertificate stored = _cluster.Certify(_stream[2].Reference, 0, 1, 2, 3);
         VerifiedStatement[] statements = [.. _stream.Batches.Take(3).Select(batch => batch.Statement)];
-        _witness.Do((role, effects) => role.OnStoredFork(stored, statements, _cluster.Certify(other.Reference, null, 1, 2, 3), effects));
+        _witness.Do((role, effects) => role.Conflicts.OnStoredFork(stored, statements, _cluster.Certify(other.Reference, null, 1, 2, 3), effects));
 
         Assert.Equal([1, 2, 3], _witness.Out.Evidence.Select(evidence => evidence.Witness!.Value.Value).Order());
         AssertHold(_witness.Out.Evidence);

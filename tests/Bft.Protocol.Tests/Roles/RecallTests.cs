@@ -442,7 +442,7 @@ public sealed class RecallTests : IDisposable
         witness.Flush();
 
         VerifiedCertificate other = CertifiedWithAForgottenAck(_stream.Batch(0, Ancestor.None, "other").Reference);
-        witness.Do((role, effects) => role.OnStoredFork(stored, [_stream[0].Statement], other, effects));
+        witness.Do((role, effects) => role.Conflicts.OnStoredFork(stored, [_stream[0].Statement], other, effects));
 
         Assert.NotNull(witness.Out.LostMemory);
     }

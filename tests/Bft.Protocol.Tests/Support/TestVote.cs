@@ -56,11 +56,11 @@ internal sealed class TestVote : IDisposable
 
     public ApprovalTerms For(double seconds, bool isUrgent = false) => new(Now + (long)(seconds * 1000), isUrgent);
 
-    public string? Approve(int member, Votes proposal, ApprovalTerms? terms = null) => Command(member, effects => _roles[member].Approve(proposal, terms, effects));
+    public string? Approve(int member, Votes proposal, ApprovalTerms? terms = null) => Command(member, effects => _roles[member].Changes.Approve(proposal, terms, effects));
 
     public void ApproveAt(int[] members, Votes proposal, ApprovalTerms? terms = null) => Assert.All(members, member => Assert.Null(Approve(member, proposal, terms)));
 
-    public string? Cancel(int member, Votes proposal) => Command(member, effects => _roles[member].Cancel(proposal, effects));
+    public string? Cancel(int member, Votes proposal) => Command(member, effects => _roles[member].Changes.Cancel(proposal, effects));
 
     /// <summary>The faulty member sends something to these members, or else to all.</summary>
     public void Lie(CommitteeMessage message, params int[] to)
@@ -170,16 +170,16 @@ internal sealed class TestVote : IDisposable
             case VotesMessage votes:
                 if (votes.Voter is { } voter)
                 {
-                    role.OnVoter(peer, voter, effects);
+                    role.Changes.OnVoter(peer, voter, effects);
                 }
 
-                role.OnVotes([.. votes.Votes.Select(each => each.KeepValid(First, Ed25519.Instance, out _)).OfType<VerifiedVotes>()], effects);
+                role.Changes.OnVotes([.. votes.Votes.Select(each => each.KeepValid(First, Ed25519.Instance, out _)).OfType<VerifiedVotes>()], effects);
                 break;
             case ReadinessQuestion question:
-                role.OnReadinessQuestion(peer, question, effects);
+                role.Changes.OnReadinessQuestion(peer, question, effects);
                 break;
             case ReadinessAnswer answer:
-                role.OnReadinessAnswer(peer, answer, answer.Possession.ProvesPossession(peer, Ed25519.Instance));
+                role.Changes.OnReadinessAnswer(peer, answer, answer.Possession.ProvesPossession(peer, Ed25519.Instance));
                 break;
             default:
                 break;

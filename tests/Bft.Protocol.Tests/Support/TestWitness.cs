@@ -293,7 +293,7 @@ public sealed class TestWitness
         foreach (TipFork fork in forks)
         {
             VerifiedCertificate tip = _journal.Select(record => (record as CertificateRecord)?.Certificate ?? (record as JumpRecord)?.Certificate).First(certificate => certificate?.Batch == fork.Tip)!;
-            Do((role, effects) => role.OnTipFork(tip, fork, effects));
+            Do((role, effects) => role.Conflicts.OnTipFork(tip, fork, effects));
         }
     }
 

@@ -182,7 +182,7 @@ public sealed class AckingTests : IDisposable
         _witness.OnCertificate(_cluster.Certify(_stream[0].Reference));
         _witness.Flush();
 
-        _witness.Do((role, effects) => role.OnStoredConflict(_stream[0].Statement, other.Statement, effects));
+        _witness.Do((role, effects) => role.Conflicts.OnStoredConflict(_stream[0].Statement, other.Statement, effects));
 
         Assert.Equal(_stream.Header.Publisher, Assert.Single(_witness.Out.Evidence).Offender);
     }
@@ -192,11 +192,11 @@ public sealed class AckingTests : IDisposable
     {
         VerifiedBatch other = _stream.Batch(0, Ancestor.None, "other");
         _witness.OnBatch(_stream[0]);
-        _witness.Do((role, effects) => role.OnBatchWithoutRoom(_stream[0].Statement, effects));
+        _witness.Do((role, effects) => role.Conflicts.OnBatchWithoutRoom(_stream[0].Statement, effects));
         _witness.Flush();
         Assert.Empty(_witness.Out.Evidence);
 
-        _witness.Do((role, effects) => role.OnBatchWithoutRoom(other.Statement, effects));
+        _witness.Do((role, effects) => role.Conflicts.OnBatchWithoutRoom(other.Statement, effects));
         _witness.Flush();
 
         Assert.Equal(_stream.Header.Publisher, Assert.Single(_witness.Out.Evidence).Offender);

@@ -17,7 +17,7 @@ public sealed class ReplicatedEndTests : IDisposable
         _witness = new TestWitness(_cluster);
     }
 
-    private ulong End => _witness.Role.ReplicatedEnd(_stream.Id).Value;
+    private ulong End => _witness.Role.Floors.ReplicatedEnd(_stream.Id).Value;
 
     public void Dispose() => _cluster.Dispose();
 
@@ -69,5 +69,5 @@ public sealed class ReplicatedEndTests : IDisposable
         }
     }
 
-    private void Show(int peer, ulong slot) => _witness.Role.OnPeerTip(new WitnessIndex(peer), new Slot(_stream.Id, new Sequence(slot)));
+    private void Show(int peer, ulong slot) => _witness.Role.Floors.OnPeerTip(new WitnessIndex(peer), new Slot(_stream.Id, new Sequence(slot)));
 }

@@ -201,7 +201,7 @@ public sealed class SkippingTests : IDisposable
     public void S3_a_higher_certificate_shown_later_does_not_replace_the_one_right_below_the_floor()
     {
         NameStatements(1, 4);
-        _witness.Do((role, effects) => role.OnFloor(
+        _witness.Do((role, effects) => role.Floors.OnFloor(
             new WitnessIndex(1), new Slot(_stream.Id, new Sequence(4)), _cluster.Certify(_stream[9].Reference), isOfStatements: true, effects));
         NameStatements(3, 5);
 
@@ -247,7 +247,7 @@ public sealed class SkippingTests : IDisposable
     public void S3_a_floor_without_its_proof_counts_for_nothing()
     {
         Name(1, 5);
-        _witness.Do((role, effects) => role.OnFloor(
+        _witness.Do((role, effects) => role.Floors.OnFloor(
             new WitnessIndex(2), new Slot(_stream.Id, new Sequence(8)), _cluster.Certify(_stream[5].Reference), isOfStatements: false, effects));
         Show(4, 0);
         Assert.Empty(_witness.Journal.OfType<FloorRecord>());
@@ -280,11 +280,11 @@ public sealed class SkippingTests : IDisposable
         Name(1, 2, 3);
         Assert.Equal(Sequence.Zero, NextFrom());
 
-        witness.Do((role, _) => role.OnLacking(new WitnessIndex(4), new Slot(stream.Id, Sequence.Zero)));
+        witness.Do((role, _) => role.Floors.OnLacking(new WitnessIndex(4), new Slot(stream.Id, Sequence.Zero)));
         Name(3);
         Assert.Equal(new Sequence(5), NextFrom());
 
-        void Name(params int[] peers) => Assert.All(peers, peer => witness.Do((role, effects) => role.OnFloor(
+        void Name(params int[] peers) => Assert.All(peers, peer => witness.Do((role, effects) => role.Floors.OnFloor(
             new WitnessIndex(peer), new Slot(stream.Id, new Sequence(5)), cluster.Certify(stream[4].Reference), isOfStatements, effects)));
 
         Sequence NextFrom()
@@ -317,7 +317,7 @@ public sealed class SkippingTests : IDisposable
             {
                 if (tick > 6000 && order.Batch is null)
                 {
-                    witness.Do((role, effects) => role.OnFloor(order.Peer, new Slot(stream.Id, new Sequence(5)), certificate, false, effects));
+                    witness.Do((role, effects) => role.Floors.OnFloor(order.Peer, new Slot(stream.Id, new Sequence(5)), certificate, false, effects));
                     witness.Flush();
                 }
 
@@ -349,7 +349,7 @@ public sealed class SkippingTests : IDisposable
         Assert.Equal(new Sequence(5), witness.Tip);
 
         void OnFloor(int peer, ulong floor, int certified) =>
-            witness.Do((role, effects) => role.OnFloor(new WitnessIndex(peer), new Slot(stream.Id, new Sequence(floor)), cluster.Certify(stream[certified].Reference), isOfStatements: true, effects));
+            witness.Do((role, effects) => role.Floors.OnFloor(new WitnessIndex(peer), new Slot(stream.Id, new Sequence(floor)), cluster.Certify(stream[certified].Reference), isOfStatements: true, effects));
     }
 
     [Fact]
@@ -378,8 +378,8 @@ public sealed class SkippingTests : IDisposable
     public void B4_one_floor_skips_only_what_a_policy_may_delete_and_deletes_nothing(bool storesFirst, bool mayDelete)
     {
         TestWitness witness = storesFirst ? _witness : new TestWitness(_cluster);
-        witness.Role.MayDelete = _ => mayDelete;
-        witness.Do((role, effects) => role.OnCommittee(_cluster.Restored(), effects));
+        witness.Role.Floors.MayDelete = _ => mayDelete;
+        witness.Do((role, effects) => role.Changes.OnCommittee(_cluster.Restored(), effects));
         witness.OnCertificate(_cluster.Certify(_stream[9].Reference));
         VerifiedCertificate proof = _cluster.Certify(_stream[4].Reference, 0);
 
@@ -394,7 +394,7 @@ public sealed class SkippingTests : IDisposable
                 {
                     if (order.Peer.Value != 1 || order.From.Value >= 5)
                     {
-                        role.OnLacking(order.Peer, new Slot(_stream.Id, order.From));
+                        role.Floors.OnLacking(order.Peer, new Slot(_stream.Id, order.From));
                     }
                     else if (order.IsWithoutBodies)
                     {
@@ -402,7 +402,7 @@ public sealed class SkippingTests : IDisposable
                     }
                     else
                     {
-                        role.OnFloor(order.Peer, new Slot(_stream.Id, new Sequence(5)), proof, isOfStatements: false, effects);
+                        role.Floors.OnFloor(order.Peer, new Slot(_stream.Id, new Sequence(5)), proof, isOfStatements: false, effects);
                     }
 
                     role.OnFetchEnded(order, effects);
@@ -417,13 +417,13 @@ public sealed class SkippingTests : IDisposable
         Assert.Empty(witness.Journal.OfType<FloorRecord>());
     }
 
-    private void Name(int peer, int floor) => _witness.Do((role, effects) => role.OnFloor(
+    private void Name(int peer, int floor) => _witness.Do((role, effects) => role.Floors.OnFloor(
         new WitnessIndex(peer), new Slot(_stream.Id, new Sequence((ulong)floor)), _cluster.Certify(_stream[floor - 1].Reference), isOfStatements: false, effects));
 
-    private void NameStatements(int peer, int floor, TestWitness? witness = null) => (witness ?? _witness).Do((role, effects) => role.OnFloor(
+    private void NameStatements(int peer, int floor, TestWitness? witness = null) => (witness ?? _witness).Do((role, effects) => role.Floors.OnFloor(
         new WitnessIndex(peer), new Slot(_stream.Id, new Sequence((ulong)floor)), _cluster.Certify(_stream[floor - 1].Reference), isOfStatements: true, effects));
 
-    private void Lacks(int peer) => _witness.Do((role, _) => role.OnLacking(new WitnessIndex(peer), new Slot(_stream.Id, new Sequence(1))));
+    private void Lacks(int peer) => _witness.Do((role, _) => role.Floors.OnLacking(new WitnessIndex(peer), new Slot(_stream.Id, new Sequence(1))));
 
     /// <summary>A certificate with the statements down to a slot, no bodies.</summary>
     private void Show(int top, int from) =>

@@ -208,7 +208,7 @@ public sealed class TakeOverTests : IDisposable
         {
             Run(Second);
             _witness.OnCertificate(certificate, batch);
-            _witness.Do((role, effects) => role.OnFloor(new WitnessIndex(2), new Slot(batch.Reference.Stream, new Sequence(1)), certificate, false, effects));
+            _witness.Do((role, effects) => role.Floors.OnFloor(new WitnessIndex(2), new Slot(batch.Reference.Stream, new Sequence(1)), certificate, false, effects));
         }
 
         Assert.True(_witness.Role.HasTakenOver);
@@ -439,7 +439,7 @@ public sealed class TakeOverTests : IDisposable
         Assert.True(first.TryFollow(votes.Encode(), Ed25519.Instance, out Committee? next, out _));
         _witness.Flush();
         _witness.Forget();
-        _witness.Do((role, effects) => role.OnCommittee(next, effects));
+        _witness.Do((role, effects) => role.Changes.OnCommittee(next, effects));
         _witness.Answer([.. Enumerable.Range(1, first.Size.Count - 1)]);
     }
 
@@ -462,7 +462,7 @@ public sealed class TakeOverTests : IDisposable
         return verified;
     }
 
-    private InventoryPage Inventory() => _witness.Role.PageFor(new InventoryRequest(new InventoryCursor(new Epoch(1), 0)))!;
+    private InventoryPage Inventory() => _witness.Role.Changes.PageFor(new InventoryRequest(new InventoryCursor(new Epoch(1), 0)))!;
 
     /// <summary>In each tick, the peers that are present answer what the witness asked in the tick before.</summary>
     private void Run(int ticks, Action<FetchOrder>? serve = null)
@@ -477,7 +477,7 @@ public sealed class TakeOverTests : IDisposable
             {
                 if (message is InventoryRequest request && _peers.TryGetValue(to!.Value.Value, out Peer? peer))
                 {
-                    _witness.Do((role, effects) => role.OnPage(to.Value, peer.PageFor(request.From), effects));
+                    _witness.Do((role, effects) => role.Changes.OnPage(to.Value, peer.PageFor(request.From), effects));
                 }
             }
 
@@ -493,11 +493,11 @@ public sealed class TakeOverTests : IDisposable
         {
             if (peer.HasBodies)
             {
-                role.OnBatchToKeep(found, effects);
+                role.Changes.OnBatchToKeep(found, effects);
             }
             else if (order.IsBodyOptional)
             {
-                role.OnOriginalToKeep(order.Peer, found.Statement, effects);
+                role.Changes.OnOriginalToKeep(order.Peer, found.Statement, effects);
             }
         }
 

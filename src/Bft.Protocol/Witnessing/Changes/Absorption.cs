@@ -52,7 +52,7 @@ internal sealed class Absorption(KnownStreams streams, InventoryReader[] readers
 #endif
         entries is { IsDamaged: false, Tip: { } tip } && !streams.IsStored(tip)
         && streams.Find(tip.Stream)?.Witness is { Header: { } header } stream
-        && stream.HighestNotKept(tip, isOriginalEnough: static _ => false) is null && hasRoom(header);
+        && stream.KeptSlots.HighestNotKept(tip, isOriginalEnough: static _ => false) is null && hasRoom(header);
 
     /// <summary>Keeps the next batches that an inventory names in a stream, or asks its peer for them.</summary>
     public void Pursue(InventoryReader reader, InventoryEntries entries, long tick, CommitGroup open, WitnessEffects effects)
@@ -122,7 +122,7 @@ internal sealed class Absorption(KnownStreams streams, InventoryReader[] readers
         if (isBodyOptional && batch.Sequence < floor && stream?.StatementOf(batch) is { IsSigned: true } original
             && TryReserve(reader, original, isOfTip: true, tick))
         {
-            stream.Reserve(original, effects);
+            stream.KeptSlots.Reserve(original, effects);
         }
         else
         {
@@ -134,11 +134,11 @@ internal sealed class Absorption(KnownStreams streams, InventoryReader[] readers
     private bool TryKeepOwn(InventoryReader reader, BatchRef batch, bool isOfTip, long tick, CommitGroup open, WitnessEffects effects)
     {
         StreamWitness? stream = streams.Find(batch.Stream)?.Witness;
-        if (stream?.TryKeep(batch, effects) == false && stream.HeldOf(batch) is { } held
+        if (stream?.KeptSlots.TryKeep(batch, effects) == false && stream.HeldOf(batch) is { } held
             && _shares.TryTake(reader.Peer, held.Statement, isOfTip, withBody: true, tick))
         {
             Learn(batch);
-            stream.Keep(held, open, effects);
+            stream.KeptSlots.Keep(held, open, effects);
         }
 
         return IsKept(batch);
@@ -172,7 +172,7 @@ internal sealed class Absorption(KnownStreams streams, InventoryReader[] readers
     /// <summary>The tip's certificate may be of an earlier epoch and unconfirmed. Keeping its batches is as safe as storing them.</summary>
     private BatchRef? MissingOfTip(InventoryReader reader, InventoryEntries entries) =>
         entries.Tip is not { } tip || streams.Find(tip.Stream) is not { } stream ? entries.Tip
-        : stream.Witness.HighestNotKept(tip, reader.Bodiless.Contains) is { } missing && !IsSetAside(missing) ? missing
+        : stream.Witness.KeptSlots.HighestNotKept(tip, reader.Bodiless.Contains) is { } missing && !IsSetAside(missing) ? missing
         : null;
 
     private bool TryReserve(InventoryReader reader, VerifiedStatement original, bool isOfTip, long tick)

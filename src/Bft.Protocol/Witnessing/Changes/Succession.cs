@@ -48,7 +48,7 @@ internal sealed class Succession
         new ChainRecord(Committee),
         new TakenOverRecord(TakeOver.Level),
         .. _ballot.Remembered(),
-        .. _streams.All.SelectMany(stream => stream.Witness.KeptBatches).Select(batch => new KeptRecord(batch)),
+        .. _streams.All.SelectMany(stream => stream.Witness.KeptSlots.Batches).Select(batch => new KeptRecord(batch)),
         .. _streams.All.SelectMany(stream => stream.Witness.ReservedOriginals).Select(original => new ReservedRecord(original)),
         .. _streams.All.Select(stream => stream.Witness.SetAside).OfType<BatchRef>().Select(tip => new SetAsideRecord(tip)),
     ];
@@ -123,7 +123,7 @@ internal sealed class Succession
         }
 
         StreamWitness? stream = _streams.Find(certificate.Batch.Stream)?.Witness;
-        bool isKept = stream?.IsKeptChain(certificate.Batch) == true;
+        bool isKept = stream?.KeptSlots.IsKeptChain(certificate.Batch) == true;
 #if PLANTED
         isKept = Crypto.Planted.Is("witness-trusts-old-certificates") || (isKept && !Crypto.Planted.Is("late-certificate-refused"));
 #endif

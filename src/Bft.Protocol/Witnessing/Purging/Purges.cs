@@ -1,67 +1,55 @@
-using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
-using Bft.Protocol.Witnessing;
 
-namespace Bft.Protocol.Roles;
+namespace Bft.Protocol.Witnessing;
 
-// How a witness deletes the streams of a topic, and keeps them from coming back. Rules X2 to X4.
-public sealed partial class WitnessRole
+/// <summary>How a witness deletes the streams of a topic, and keeps them from coming back. Rules X2 to X4.</summary>
+internal sealed class Purges(
+    NodeLimits limits, KnownStreams streams, StreamAdmission admission, Incarnations incarnations, Releases releases,
+    Succession succession, TipExchange tips, AckSigner signer, OpenCommits commits)
 {
     private readonly NamelessStreams _nameless = new();
 
-    /// <summary>It is null in a host that has no directory.</summary>
-    internal IDirectoryView? Directory
-    {
-        get => _streams.Directory;
-        set => _streams.Directory = value;
-    }
+    public PurgeExchange Exchange { get; } = new(streams.Purged);
 
-    internal PurgedTopics Purged => _streams.Purged;
+    private Committee Committee => streams.Committee;
+
+    private PurgedTopics Purged => streams.Purged;
 
     /// <summary>Whether a peer has named a purge that this witness has not made.</summary>
-    internal bool HasPurgeClaims => PurgeExchange.HasClaims;
+    public bool HasPurgeClaims => Exchange.HasClaims;
 
-    private PurgeExchange PurgeExchange => field ??= new PurgeExchange(Purged);
-
-    private Committee[] PurgingCommittees => _succession.TakeOver.TrustsPrevious ? [Committee, Committee.Previous!] : [Committee];
-
-    /// <summary>
-    /// X1: signs a consent. After the take-over no earlier committee can certify it, so whoever reads it knows its
-    /// epoch.
-    /// </summary>
-    internal Signature? SignConsent(byte[] statement) => HasTakenOver ? _roster.Signer?.Sign(statement) : null;
-
-    /// <summary>H1: the key with which a member signs heads once it has taken over.</summary>
-    internal (WitnessIndex Index, ISigner Key)? HeadSigner =>
-        HasTakenOver && _roster.Signer is { } key && Committee.IndexOf(key.PublicKey) is { } index ? (index, key) : null;
+    private Committee[] PurgingCommittees => succession.TakeOver.TrustsPrevious ? [Committee, Committee.Previous!] : [Committee];
 
     /// <summary>X3: returns the highest counter that a single member has named in a topic, or 0.</summary>
-    internal ulong PurgeClaimedIn(Topic topic) =>
+    public ulong PurgeClaimedIn(Topic topic) =>
 #if PLANTED
         Crypto.Planted.Is("purge-of-former-admin-stays") ? 0 :
 #endif
-        PurgeExchange.HighestIn(topic, PurgingCommittees);
+        Exchange.HighestIn(topic, PurgingCommittees);
 
     /// <summary>X2: deletes the streams up to these counters. Perform all earlier effects first.</summary>
-    internal void Purge(IEnumerable<PurgeMark> marks, WitnessEffects effects)
+    public void Purge(IEnumerable<PurgeMark> marks, WitnessEffects effects)
     {
         foreach (PurgeMark[] part in marks.Where(mark => mark.Counter > Purged.CounterOf(mark.Topic)).Chunk(PurgeRecord.MarksMax))
         {
             effects.Records.Add(new PurgeRecord(part));
-            effects.Dropped.AddRange(RestorePurges(part));
-            Array.ForEach(part, PurgeExchange.OnPurged);
+            effects.Dropped.AddRange(Restore(part));
+            foreach (PurgeMark mark in part)
+            {
+                Exchange.OnPurged(mark);
+            }
         }
     }
 
     /// <summary>Applies purges without a record, and returns the streams that they delete.</summary>
-    internal StreamId[] RestorePurges(IReadOnlyList<PurgeMark> marks)
+    public StreamId[] Restore(IReadOnlyList<PurgeMark> marks)
     {
         // Until the first purge, every certificate is of a stream that some peer can serve.
         foreach (KnownStream stream in Purged.Count > 0
             ? []
-            : _streams.All.Where(stream => stream is { IsHearsay: false, Witness.Header: null }))
+            : streams.All.Where(stream => stream is { IsHearsay: false, Witness.Header: null }))
         {
             _nameless.Add(stream, null);
         }
@@ -71,18 +59,19 @@ public sealed partial class WitnessRole
             Purged.Raise(mark);
         }
 
-        StreamWitness[] gone = [.. Streams.Where(stream => stream.Header is { } header && Purged.Covers(header))];
+        StreamWitness[] gone = [.. streams.All.Select(known => known.Witness)
+            .Where(stream => stream.Header is { } header && Purged.Covers(header))];
         foreach (StreamWitness stream in gone)
         {
-            _incarnations.OnPurged(stream, Purged);
-            Releases.Forget(stream.Header!);
-            _tips.Forget(stream.Id);
+            incarnations.OnPurged(stream, Purged);
+            releases.Forget(stream.Header!);
+            tips.Forget(stream.Id);
             Purged.OnDropped(stream.Id);
-            Forget(stream.Id);
+            admission.Forget(stream.Id);
         }
 
-        _signer.DropWithheld(Purged.Covers);
-        foreach (CommitGroup group in _sealed.Select(commit => commit.Group).Append(_open))
+        signer.DropWithheld(Purged.Covers);
+        foreach (CommitGroup group in commits.All)
         {
             group.Acks.RemoveAll(ack => Purged.Covers(ack.Stream.Header!));
             group.Tips.RemoveAll(tip => Purged.Covers(tip.Stream.Header!));
@@ -92,17 +81,17 @@ public sealed partial class WitnessRole
     }
 
     /// <summary>X3: a peer says how far it has purged a topic.</summary>
-    internal void OnPeerPurge(WitnessIndex peer, PurgeMark mark) => PurgeExchange.OnClaim(peer, mark, PurgingCommittees);
+    public void OnPeerPurge(WitnessIndex peer, PurgeMark mark) => Exchange.OnClaim(peer, mark, PurgingCommittees);
 
     /// <summary>X6: tells whether the witness has acked, kept or stored anything of a stream in this topic.</summary>
     /// <remarks>B6: acks alone do not count in a closed stream, because no certificate can follow.</remarks>
-    internal bool Knows(StreamId stream, Topic topic) =>
+    public bool Knows(StreamId stream, Topic topic) =>
         Find(stream) is { } known && (known.Header?.Topic == topic || known.SetAside is not null)
         && !(known is { IsCertifiedAnywhere: false, Header: { } header } && Committee.HasClosed(header.Incarnation));
 
-    private void OnPurgeTick(WitnessEffects effects)
+    public void OnTick(WitnessEffects effects)
     {
-        if (PurgeExchange.OnTick(effects) is [_, ..] believed)
+        if (Exchange.OnTick(effects) is [_, ..] believed)
         {
             Purge(believed, effects);
         }
@@ -110,7 +99,7 @@ public sealed partial class WitnessRole
         if (Purged.Count > 0)
         {
             Purged.OnTick();
-            _nameless.OnTick(isMerging: _succession.TakeOver.Merge is not null, stream => Drop(stream, effects));
+            _nameless.OnTick(isMerging: succession.TakeOver.Merge is not null, stream => Drop(stream, effects));
         }
     }
 
@@ -118,7 +107,7 @@ public sealed partial class WitnessRole
     /// Returns true if a statement shows that its stream is purged. What was known of the stream without its name then
     /// goes too.
     /// </summary>
-    private bool IsPurged(StreamHeader header, WitnessEffects effects)
+    public bool IsPurged(StreamHeader header, WitnessEffects effects)
     {
 #if PLANTED
         if (Crypto.Planted.Is("purged-stream-acked-again")
@@ -140,7 +129,7 @@ public sealed partial class WitnessRole
     /// <summary>
     /// X4: returns false for the certificate of a purged stream, or of a nameless one for which its source has no room.
     /// </summary>
-    private bool AdmitsCertificate(
+    public bool AdmitsCertificate(
         StreamId id, IReadOnlyList<VerifiedStatement> statements, WitnessIndex? peer, WitnessEffects effects)
     {
 #if PLANTED
@@ -154,26 +143,28 @@ public sealed partial class WitnessRole
             return !IsPurged(named.Statement.Header, effects);
         }
 
-        if (_streams.Find(id) is { IsHearsay: false })
+        if (streams.Find(id) is { IsHearsay: false })
         {
             return true;
         }
 
-        if (Purged.WasDropped(id) || !_nameless.Admits(peer, _limits))
+        if (Purged.WasDropped(id) || !_nameless.Admits(peer, limits))
         {
             effects.Dropped.Add(id);
             return false;
         }
 
-        KnownStream stream = StreamFor(id, effects);
-        _streams.Uncount(stream.Witness);
+        KnownStream stream = admission.StreamFor(id, effects);
+        streams.Uncount(stream.Witness);
         _nameless.Add(stream, peer);
         return true;
     }
 
     private void Drop(StreamId stream, WitnessEffects effects)
     {
-        Forget(stream);
+        admission.Forget(stream);
         effects.Dropped.Add(stream);
     }
+
+    private StreamWitness? Find(StreamId stream) => streams.Find(stream)?.Witness;
 }
