@@ -30,9 +30,6 @@ internal sealed class DirectoryKeeper : IDirectoryView
     /// <summary>A1, D2: the backlog of the keys that are no admins, whose changes only promise and close.</summary>
     private const string Nobody = "";
 
-    /// <summary>D7: each reading of the directory costs time for every stream, and commands continue each other's streams.</summary>
-    private const int AdminStreamsMax = 1024;
-
     private readonly DirectoryState _state;
     private readonly KeptRetentions _keptRetentions = new();
     private readonly Consents _consents;
@@ -61,8 +58,13 @@ internal sealed class DirectoryKeeper : IDirectoryView
         WitnessJournal journal, BatchStore store, ISignatureScheme scheme, Func<ClusterFile> cluster,
         Action<ClusterDirectory> apply, ILogger log)
     {
-        (_journal, _store, _cluster, _apply, _log) = (journal, store, cluster, apply, log);
+        _journal = journal;
+        _store = store;
+        _cluster = cluster;
+        _apply = apply;
+        _log = log;
         _consents = new Consents(cluster, store);
+        Checks = new DirectoryChecks(this, _consents, store, cluster);
         _orders = new PurgeOrders(store, scheme);
         _state = new DirectoryState(cluster().Committee.Cluster, cluster().Limits, scheme);
         foreach (byte[] saved in journal.Directory())
@@ -74,6 +76,8 @@ internal sealed class DirectoryKeeper : IDirectoryView
         journal.Directory = () => _state.Save().Concat(Notes().Select(part => part.Encode()));
         journal.Rules = cluster;
     }
+
+    public DirectoryChecks Checks { get; }
 
     public RetentionPolicies? Retention { get; init; }
 
@@ -107,10 +111,14 @@ internal sealed class DirectoryKeeper : IDirectoryView
             .OrderByDescending(use => (double)use.Used / use.Max).Take(1))
         .Concat(_store.StoredIn(ClusterDirectory.Topic).CountBy(log => log.Header.Publisher)
             .Where(admin => _state.Ownership.Admins.ContainsKey(admin.Key)).OrderByDescending(admin => admin.Value).Take(1)
-            .Select(admin => new LimitUse(GrowingLimit.DirectoryStreams, admin.Value, AdminStreamsMax, admin.Key)))
+            .Select(admin => new LimitUse(GrowingLimit.DirectoryStreams, admin.Value, DirectoryChecks.AdminStreamsMax, admin.Key)))
         .Concat(Index?.Use ?? []);
 
-    private ulong CounterNow => _cluster().Committee.CounterAt(Volatile.Read(ref _nowMs));
+    /// <summary>The counter of an incarnation that begins now. Any thread may read it.</summary>
+    public ulong CounterNow => _cluster().Committee.CounterAt(Volatile.Read(ref _nowMs));
+
+    /// <summary>D7: returns how much an admin key has published. Any thread may call it.</summary>
+    public long BytesOf(PublicKey admin) => _bytes.GetValueOrDefault(admin);
 
     /// <summary>B4: tells whether a topic's messages may be deleted by its owner's share (D8), or by a retention that waits (B8).</summary>
     public bool MayDelete(Topic topic) =>
@@ -134,33 +142,6 @@ internal sealed class DirectoryKeeper : IDirectoryView
         Planted.Is("replaced-key-counts-for-nobody") ? OrganisationOf(key) == organisation :
 #endif
         _cluster().Directory.HasNamed(organisation, key);
-
-    /// <summary>D7: returns why a batch of the directory is not acked, or null if it may be. Any thread may call it.</summary>
-    public Refusal? WhyRefused(VerifiedBatch batch)
-    {
-        BatchStatement statement = batch.Statement.Statement;
-        DirectoryChange? change = DirectoryChange.Read(statement, batch.Body, _cluster().Limits, out _);
-        if (WhyNotItsOwn(statement.Header.Publisher, change) is { } foreign)
-        {
-            return new Refusal(batch.Reference.Slot, RefusalReason.NotAllowed, Text: foreign);
-        }
-
-        if (WhyOverLimit(statement, change) is { } why)
-        {
-            return new Refusal(batch.Reference.Slot, RefusalReason.OverLimit, Text: why);
-        }
-
-        if (change?.Records.Any(record => record.Entry is TopicOrder order && ReordersMessages(order)) == true)
-        {
-            // The refusal is not final, because this witness may have yet to apply the order's end and the purge.
-            return new Refusal(batch.Reference.Slot, RefusalReason.OutOfWindow, Text: "the topic has had another order, and is not purged");
-        }
-
-        // A2: an earlier release may have given the consent. The refusal is not final, because this witness may only lag.
-        return change?.Consent is not null && !change.Purges.All(_consents.IsClosed)
-            ? new Refusal(batch.Reference.Slot, RefusalReason.OutOfWindow, Text: "the streams of the purge are not closed yet")
-            : null;
-    }
 
     /// <summary>D6, X1: the answer has this witness's consent, if it allows the purges or promises of the question.</summary>
     public DirectoryFrame Answer(DirectoryQuestion question, PublicKey asker, WitnessRole role)
@@ -288,66 +269,6 @@ internal sealed class DirectoryKeeper : IDirectoryView
         {
             _journal.AppendDirectory(note.Encode());
         }
-    }
-
-    /// <summary>D2: a certified record that does not count closes its entry, so nobody may publish one for another's name.</summary>
-    private string? WhyNotItsOwn(PublicKey signer, DirectoryChange? change)
-    {
-#if PLANTED
-        if (Planted.Is("foreign-record-acked"))
-        {
-            return null;
-        }
-#endif
-        Ownership ownership = _cluster().Ownership;
-        if (ownership.ManagedBy(signer) is not { } managed)
-        {
-            return "only the admins under organisations in cluster.yaml may publish to the directory";
-        }
-
-        DirectoryRecord[] closing = [.. change?.Records.Where(record => VoidRecords.Keeps(record.Entry.Id.Kind)) ?? []];
-        return closing is [] || (change!.Organisation == managed.Name && ownership.Allows(signer, closing))
-            ? null
-            : "the change has an entry that its organisation may not set";
-    }
-
-    /// <summary>O12: a second order may begin only where it can contradict no position of the first.</summary>
-    private bool ReordersMessages(TopicOrder order) =>
-#if PLANTED
-        !Planted.Is("second-order-counts") &&
-#endif
-        Applied.IsSecond(order) && (Applied.OrderOf(order.Name) is not null || _store.StoredIn(order.Genesis.Topic).Any());
-
-    private string? WhyOverLimit(BatchStatement statement, DirectoryChange? change)
-    {
-        ulong counterMax = CounterNow + PurgeAheadMaxMs;
-        bool onlyTakesAway = change?.Records.All(record => record.Entry
-            is Removal or RetiredKey or TopicClosing or TopicPurge or Confirmation
-            or DirectoryTopic { Publishers: [], Readers: [] } or DirectoryGroup { Members: [], Readers: [] }) == true;
-        return statement.Body.Length > DirectoryChange.BodyBytesMax ? "the batch is too large for a change of the directory"
-            : change?.Records.Any(record => record.Entry is TopicClosing or TopicPurge && record.Version > counterMax) == true
-                ? "the purge reaches more than a day into the future"
-            : change?.Consent is not null
-                && !_cluster().Ownership.Allows(statement.Header.Publisher, change.Records.Where(record => record.Entry.NeedsConsent))
-                ? "the purge or promise names a topic that its organisation does not own"
-            : change?.Purges.Any(purge => _consents.IsPromised(purge.Entry.Name)) == true ? "the purge names an append-only topic"
-            : _bytes.GetValueOrDefault(statement.Header.Publisher) > (onlyTakesAway ? 2 : 1) * AdminRecords.BytesMax
-                ? "this admin key has published all that one key may add to the directory"
-            : BeginsStreamTooMany(statement, (onlyTakesAway ? 2 : 1) * AdminStreamsMax)
-                ? "this admin key has begun all streams that one key may have in the directory"
-            : !TryReserve(statement, change) ? "the organisation's records have used up their share of this witness's memory"
-            : null;
-    }
-
-    private bool BeginsStreamTooMany(BatchStatement statement, int max) =>
-        statement.Sequence.IsFirst && !_store.IsStored(statement.Reference.Slot)
-        && _store.StoredIn(ClusterDirectory.Topic).Count(log => log.Header.Publisher == statement.Header.Publisher) >= max;
-
-    private bool TryReserve(BatchStatement statement, DirectoryChange? change)
-    {
-        ClusterDirectory directory = _cluster().Directory;
-        return change is null || directory.ManagedBy(statement.Header.Publisher) is not { } owner
-            || Memory.TryReserve(directory, owner, statement.Reference.Slot, change.Records, _store.IsStored);
     }
 
     /// <summary>

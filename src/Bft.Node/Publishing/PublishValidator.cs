@@ -145,7 +145,7 @@ internal sealed class PublishValidator(
         : Quotas?.WhyNoRoom(stream);
 
     private ValidatedFrame OnVerified(SignedBatch signed, VerifiedBatch batch) =>
-        batch.Statement.Statement.Header.Topic == ClusterDirectory.Topic && Directory?.WhyRefused(batch) is { } refusal
+        batch.Statement.Statement.Header.Topic == ClusterDirectory.Topic && Directory?.Checks.WhyRefused(batch) is { } refusal
             ? Refuse(signed, refusal)
             : ValidatedFrame.Of(new BatchInput(batch));
 
@@ -166,19 +166,29 @@ internal sealed class PublishValidator(
     {
         StreamHeader header = statement.Header;
         Slot slot = statement.Reference.Slot;
-        return !Rules.HasPolicyFor(header.Topic) ? new Refusal(
-                slot, RefusalReason.UnknownTopic,
-                    Text: $"no policy in cluster.yaml covers the topic '{header.Topic}'; add one under topics, or publish to "
-                    + "another topic")
-            : header.Publisher != client ? new Refusal(slot, RefusalReason.NotAllowed,
-                Text: "the batch's publisher is not the key that authenticated this call")
-            : !Rules.MayPublish(header.Topic, header.Publisher) ? new Refusal(
-                slot, RefusalReason.NotAllowed,
-                    Text: $"the policy of the topic '{header.Topic}' does not allow "
-                    + $"{Rules.ClientOf(client)?.Name ?? "this key"} to publish")
-            : (Index?.WhyRefused(header, slot) ?? Quotas?.WhyRefused(header, slot)) is { } limit
-                ? new Refusal(slot, RefusalReason.OverLimit, Text: limit.Describe()!) { Limit = limit }
-            : null;
+        if (!Rules.HasPolicyFor(header.Topic))
+        {
+            return new Refusal(slot, RefusalReason.UnknownTopic,
+                Text: $"no policy in cluster.yaml covers the topic '{header.Topic}'; add one under topics, or publish to another topic");
+        }
+
+        if (header.Publisher != client)
+        {
+            return new Refusal(slot, RefusalReason.NotAllowed, Text: "the batch's publisher is not the key that authenticated this call");
+        }
+
+        if (!Rules.MayPublish(header.Topic, header.Publisher))
+        {
+            return new Refusal(slot, RefusalReason.NotAllowed,
+                Text: $"the policy of the topic '{header.Topic}' does not allow {Rules.ClientOf(client)?.Name ?? "this key"} to publish");
+        }
+
+        if ((Index?.WhyRefused(header, slot) ?? Quotas?.WhyRefused(header, slot)) is { } limit)
+        {
+            return new Refusal(slot, RefusalReason.OverLimit, Text: limit.Describe()!) { Limit = limit };
+        }
+
+        return null;
     }
 
     /// <summary>P5: a hand-over; or a link's target.</summary>
