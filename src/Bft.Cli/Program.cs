@@ -37,7 +37,7 @@ internal static class Program
             return (int)ExitCode.Usage;
         }
 
-        using Timer trimming = NativeHeap.KeepTrimmed();
+        using IDisposable trimming = NativeHeap.KeepTrimmed();
 
         // Signals are ours (Interruption) and so are exceptions (Session), both with exit codes of their own.
         Subcommand.Invocation invocation = new(interruption) { ProcessTerminationTimeout = null, EnableDefaultExceptionHandler = false };

@@ -71,7 +71,7 @@ internal sealed class BoundedTransport(IConnectionListenerFactory transport, int
         {
             while (!_isUnbound && !owner.HasRoom())
             {
-                await Task.Delay(PollInterval, cancellationToken);
+                await Task.Delay(PollInterval, TimeProvider.System, cancellationToken);
             }
 
             ConnectionContext? connection = await inner.AcceptAsync(cancellationToken);

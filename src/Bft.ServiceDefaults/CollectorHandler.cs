@@ -112,7 +112,7 @@ internal sealed class CollectorHandler(Func<HttpClient> connect, Action<string>?
 
     private void Report(HttpRequestMessage request, string reason)
     {
-        if (_causes.IsNews(reason, Environment.TickCount64))
+        if (_causes.IsNews(reason, TimeProvider.System.MonotonicMs))
         {
             // The rest of the address may hold a secret.
             onFailed?.Invoke($"{request.RequestUri!.Authority}: {reason}");

@@ -63,7 +63,7 @@ internal sealed class LogQueue : TextWriter
     public override async ValueTask DisposeAsync()
     {
         _lines.CompleteAdding();
-        await _drained.Task.WaitAsync(DrainTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _drained.Task.WaitAsync(DrainTimeout, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await base.DisposeAsync();
     }
 

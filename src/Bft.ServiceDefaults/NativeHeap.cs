@@ -12,7 +12,7 @@ internal static class NativeHeap
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(10);
 
     /// <summary>Trims until the timer is disposed. It affects the whole process, so only programs call it.</summary>
-    public static Timer KeepTrimmed() => new(_ => TryTrim(), null, Interval, Interval);
+    public static IDisposable KeepTrimmed() => TimeProvider.System.CreateTimer(_ => TryTrim(), null, Interval, Interval);
 
     /// <summary>Returns false if the C library is not glibc.</summary>
     public static bool TryTrim()

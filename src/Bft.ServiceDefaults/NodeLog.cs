@@ -59,7 +59,7 @@ internal sealed class NodeLog(
         return escaped.Length <= TextLengthMax ? escaped : $"{escaped[..TextLengthMax]}…";
     }
 
-    private static string Now() => DateTime.UtcNow.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+    private static string Now() => TimeProvider.System.GetUtcNow().UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
 
     private static string NameOf(LogLevel level) => level.ToString().ToLowerInvariant();
 

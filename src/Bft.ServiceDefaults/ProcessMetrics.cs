@@ -11,7 +11,7 @@ internal static class ProcessMetrics
 
     public static void Register(Meter meter)
     {
-        double started = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() / 1e3;
+        double started = TimeProvider.System.WallMs / 1e3;
         meter.CreateObservableGauge(
             "bft_build_info", () => new Measurement<int>(1, [new("version", Version)]), description: "Always 1. The label gives the version.");
         meter.CreateObservableCounter(

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using Bft.Configuration;
 using Bft.Crypto;
 
@@ -16,7 +15,8 @@ namespace Bft.Node;
 /// </remarks>
 /// <param name="cluster">As it was read last.</param>
 /// <param name="bound">Of what is admitted and not yet durable.</param>
-internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound bound)
+/// <param name="time">The clock.</param>
+internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound bound, TimeProvider time)
 {
     /// <summary>How unevenly a publisher may send and still get its share: seconds of a hundredth of a witness. Unit: bytes, or what messages count for.</summary>
     private const long UnevenMax = 1024 * 1024;
@@ -40,9 +40,6 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     private RateLimiter _messages;
     private RateLimiter _bytes;
     private bool _isPaused;
-
-    /// <summary>Measures the rates.</summary>
-    public TimeProvider Clock { get; init; } = TimeProvider.System;
 
     public NodeInstruments? Instruments { get; init; }
 
@@ -70,7 +67,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     {
         ClusterFile now = cluster();
         ClientEntry? client = now.ClientOf(publisher);
-        ClientQuota quota = _quotas.GetOrAdd(publisher, static (_, clock) => new ClientQuota(clock), Clock);
+        ClientQuota quota = _quotas.GetOrAdd(publisher, static (_, clock) => new ClientQuota(clock), time);
 
         // An admin's changes do not wait behind the clients that it may be about to remove.
         Organisation? organisation = cost.IsOrdinaryBatch || now.Directory.ManagedBy(publisher) is null
@@ -78,7 +75,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
             : null;
         OrganisationQuota? shared = organisation is null
             ? null
-            : _organisations.GetOrAdd(organisation.Name, static (_, clock) => new OrganisationQuota(clock), Clock);
+            : _organisations.GetOrAdd(organisation.Name, static (_, clock) => new OrganisationQuota(clock), time);
 
         // A frame may wait for a long time, and must not keep an old directory in memory meanwhile.
         int organisations = now.Directory.Organisations.Count;
@@ -93,7 +90,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         Admission admission = new(this, quota, cost) { Shared = together is null ? null : shared };
         lock (_lock)
         {
-            bound.OnAsked(publisher, NowMicroseconds(Clock));
+            bound.OnAsked(publisher, NowMicroseconds(time));
             int weight = client?.Weight ?? 1;
             long charged = cost.By(unit, isSeldom) * (admission.Shared?.Enter(publisher, weight) ?? 1);
             admission.Turn = _order.Ask(publisher, weight * (together ?? 1), charged, cost.Bytes, admission, after?.Turn);
@@ -144,7 +141,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     private void Admit()
     {
         SharingPolicy all = cluster().Sharing;
-        long now = NowMicroseconds(Clock);
+        long now = NowMicroseconds(time);
         while (true)
         {
             long wait = Math.Max(_messages.Wait(now), _bytes.Wait(now));
@@ -182,7 +179,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         }
 
         _isPaused = true;
-        _ = Task.Delay(TimeSpan.FromMicroseconds(microseconds), Clock).ContinueWith(
+        _ = Task.Delay(TimeSpan.FromMicroseconds(microseconds), time).ContinueWith(
             _ =>
             {
                 lock (_lock)
@@ -200,7 +197,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         admission.ClientQuota.Charge(bytes, now.ClientOf(admission.Turn!.Party));
         lock (_lock)
         {
-            _bytes.Take(bytes, now.Sharing.BytesPerSecond, NowMicroseconds(Clock));
+            _bytes.Take(bytes, now.Sharing.BytesPerSecond, NowMicroseconds(time));
         }
     }
 
@@ -228,7 +225,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
 
         internal FairOrder<Admission>.Turn? Turn { get; set; }
 
-        internal long AskedAt { get; } = Stopwatch.GetTimestamp();
+        internal long AskedAt { get; } = NodeInstruments.Now;
 
         internal PublishCost Cost { get; } = cost;
 

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Storage;
 using Bft.Wire;
 
@@ -46,7 +45,7 @@ internal sealed class CoreMailbox
     {
         foreach (CoreInput input in inputs)
         {
-            input.PostedAt = Stopwatch.GetTimestamp();
+            input.PostedAt = NodeInstruments.Now;
         }
 
         lock (_monitor)

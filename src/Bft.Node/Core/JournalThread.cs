@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Storage;
 
 namespace Bft.Node;
@@ -48,7 +47,7 @@ internal sealed class JournalThread
     {
         while (Take() is { } commit)
         {
-            long begun = Stopwatch.GetTimestamp();
+            long begun = BusyTime.Now;
             Exception? failure = null;
             try
             {

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Storage;
@@ -24,7 +23,8 @@ internal sealed class WitnessCore
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Thread _thread;
     private readonly TickSchedule _ticks = new();
-    private readonly long _origin = Stopwatch.GetTimestamp();
+    private readonly TimeProvider _time;
+    private readonly long _origin;
     private List<CoreInput> _inputs = [];
     private long _tellAt = long.MaxValue;
     private long _tickCount;
@@ -34,10 +34,12 @@ internal sealed class WitnessCore
     private bool _isCommitUnderWay;
     private bool _isCertificateLate;
 
-    public WitnessCore(WitnessDriver driver, CoreMailbox mailbox)
+    public WitnessCore(WitnessDriver driver, CoreMailbox mailbox, TimeProvider time)
     {
         _driver = driver;
         _mailbox = mailbox;
+        _time = time;
+        _origin = time.GetTimestamp();
         _journalThread = new JournalThread(_mailbox);
         _thread = new Thread(Run) { Name = "core", IsBackground = true };
     }
@@ -58,7 +60,7 @@ internal sealed class WitnessCore
 
     public BusyTime JournalBusy => _journalThread.Busy;
 
-    private long NowMs => (long)Stopwatch.GetElapsedTime(_origin).TotalMilliseconds;
+    private long NowMs => (long)_time.GetElapsedTime(_origin).TotalMilliseconds;
 
     public void Start(Run run, bool isMemoryLost, Committee? newest = null)
     {
@@ -99,11 +101,11 @@ internal sealed class WitnessCore
         // Rounded up: the last fraction of a millisecond would otherwise be spun away.
         double tellInMs = _tellAt == long.MaxValue
             ? double.MaxValue
-            : Math.Ceiling(Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), _tellAt).TotalMilliseconds);
+            : Math.Ceiling(_time.GetElapsedTime(_time.GetTimestamp(), _tellAt).TotalMilliseconds);
         int wait = (int)Math.Max(0, Math.Min(_ticks.DueMs - NowMs, tellInMs));
         JournalCommit? performed = _mailbox.Take(ref _inputs, wait, out bool isStopping);
-        long begun = Stopwatch.GetTimestamp();
-        _driver.OnAwake(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        long begun = BusyTime.Now;
+        _driver.OnAwake(_time.WallMs);
         if (_ticks.IsSleeping)
         {
             Tick();
@@ -127,7 +129,7 @@ internal sealed class WitnessCore
 
         _inputs.Clear();
         Tick();
-        if (Stopwatch.GetTimestamp() >= _tellAt)
+        if (_time.GetTimestamp() >= _tellAt)
         {
             _driver.TellPeers();
         }
@@ -145,7 +147,7 @@ internal sealed class WitnessCore
             if (commit.Bytes <= OwnCommitBytesMax && _mailbox.IsEmpty)
             {
                 commit.Perform();
-                _driver.OnAwake(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+                _driver.OnAwake(_time.WallMs);
                 OnDurable(commit, isAlone: true);
             }
             else
@@ -156,7 +158,7 @@ internal sealed class WitnessCore
         }
 
         _tellAt = !_driver.IsHoldingAcks || _isCertificateLate ? long.MaxValue
-            : _tellAt == long.MaxValue ? Stopwatch.GetTimestamp() + (Stopwatch.Frequency * HoldMilliseconds / 1000)
+            : _tellAt == long.MaxValue ? _time.GetTimestamp() + (_time.TimestampFrequency * HoldMilliseconds / 1000)
             : _tellAt;
         _ticks.Plan(_driver.TicksUntilDue);
         Busy.Add(begun);
@@ -180,7 +182,7 @@ internal sealed class WitnessCore
         _driver.Apply(input);
         if (_openSince == 0 && _driver.UnflushedBatches > unflushed)
         {
-            _openSince = Stopwatch.GetTimestamp();
+            _openSince = NodeInstruments.Now;
         }
     }
 
@@ -203,7 +205,7 @@ internal sealed class WitnessCore
     {
         for (int due = _ticks.Take(NowMs); due > 0; due--)
         {
-            _driver.Tick(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+            _driver.Tick(_time.WallMs);
             if (++_tickCount % (1000 / TickSchedule.TickMs) == 0)
             {
                 Seconds.Set();

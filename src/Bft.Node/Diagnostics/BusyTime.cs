@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace Bft.Node;
 
 /// <summary>Adds up the time in which one thread does not wait for work. Any thread reads it.</summary>
@@ -7,8 +5,10 @@ internal sealed class BusyTime
 {
     private long _ticks;
 
-    public double Seconds => (double)Volatile.Read(ref _ticks) / Stopwatch.Frequency;
+    public static long Now => TimeProvider.System.GetTimestamp();
+
+    public double Seconds => (double)Volatile.Read(ref _ticks) / TimeProvider.System.TimestampFrequency;
 
     /// <param name="begun">The timestamp at which the thread took up the work that it has just finished.</param>
-    public void Add(long begun) => Volatile.Write(ref _ticks, _ticks + Stopwatch.GetTimestamp() - begun);
+    public void Add(long begun) => Volatile.Write(ref _ticks, _ticks + Now - begun);
 }

@@ -30,7 +30,7 @@ internal sealed class CertificationTimes(Histogram<double> histogram)
             _pending.Clear();
         }
 
-        _pending.TryAdd(batch.Reference.Slot, (Stopwatch.GetTimestamp(), batch.Statement.Statement.Body.MessageCount));
+        _pending.TryAdd(batch.Reference.Slot, (TimeProvider.System.GetTimestamp(), batch.Statement.Statement.Body.MessageCount));
     }
 
     public void OnStored(StoredTip tip)
@@ -41,7 +41,7 @@ internal sealed class CertificationTimes(Histogram<double> histogram)
         {
             if (_pending.Remove(new Slot(tip.Header.Id, new Sequence(slot)), out (long At, int Messages) batch))
             {
-                TimeSpan took = Stopwatch.GetElapsedTime(batch.At);
+                TimeSpan took = TimeProvider.System.GetElapsedTime(batch.At);
                 Volatile.Write(ref _microseconds, _microseconds + (long)took.TotalMicroseconds);
                 Volatile.Write(ref _count, _count + 1);
                 histogram.Record(took.TotalSeconds);
@@ -58,7 +58,7 @@ internal sealed class CertificationTimes(Histogram<double> histogram)
         }
 
         using Activity? span = Source.StartActivity(
-            $"certify {stream.Topic}", ActivityKind.Server, default(ActivityContext), startTime: DateTimeOffset.UtcNow - took);
+            $"certify {stream.Topic}", ActivityKind.Server, default(ActivityContext), startTime: TimeProvider.System.GetUtcNow() - took);
         span?.SetTag("messaging.system", "bft")
             .SetTag("messaging.operation.name", "certify")
             .SetTag("messaging.destination.name", stream.Topic.Name)

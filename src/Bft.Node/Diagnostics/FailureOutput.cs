@@ -8,7 +8,7 @@ public static class FailureOutput
 
     /// <summary>Runs <paramref name="print"/> on another thread, and gives up if it throws or takes two seconds.</summary>
     public static async Task TryPrintAsync(Action print) =>
-        await Task.Run(print).WaitAsync(Timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Run(print).WaitAsync(Timeout, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>Writes a failure as one event in the format <see cref="LogFormat.Json"/>.</summary>
     public static void WriteJson(TextWriter output, int exitCode, string reason) =>

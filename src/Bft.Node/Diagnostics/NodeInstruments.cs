@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using System.Text.Json;
 using Bft.Protocol.Model;
@@ -59,6 +58,9 @@ internal sealed class NodeInstruments : IDisposable
         FileDisk.Flushes.Flushed += OnFlushed;
     }
 
+    /// <summary>The timestamp at which a wait begins. Waits measure the machine, so they follow the system's clock.</summary>
+    public static long Now => TimeProvider.System.GetTimestamp();
+
     public Meter Meter { get; } = new(Name);
 
     public CertificationTimes Certifications { get; }
@@ -69,12 +71,12 @@ internal sealed class NodeInstruments : IDisposable
     public static KeyValuePair<string, object?> Tag<T>(string name, T value)
         where T : struct, Enum => new(name, JsonNamingPolicy.SnakeCaseLower.ConvertName(value.ToString()));
 
-    /// <summary>Records a wait that began at this timestamp of <see cref="Stopwatch"/> and ends now.</summary>
+    /// <summary>Records a wait that began at an earlier <see cref="Now"/> and ends now.</summary>
     public void OnWaited(Stage stage, long since)
     {
         if (_waits.Enabled)
         {
-            _waits.Record(Stopwatch.GetElapsedTime(since).TotalSeconds, StageTags[(int)stage]);
+            _waits.Record(TimeProvider.System.GetElapsedTime(since).TotalSeconds, StageTags[(int)stage]);
         }
     }
 

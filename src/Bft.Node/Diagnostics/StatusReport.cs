@@ -11,10 +11,10 @@ namespace Bft.Node;
 internal sealed class StatusReport(
     NodeIdentity identity, string dataDirectory, Run run, BatchStore store, WitnessDriver driver, PeerLinks peers,
     StallDetector stalls, ConfigurationReload reload,
-    NodeLoad load)
+    NodeLoad load, TimeProvider time)
 {
     internal const string DataLossHelp = "docs/operations.md, 'A disk rolled back, a witness wiped'";
-    private readonly long _startedUnixMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+    private readonly long _startedUnixMs = time.WallMs;
 
     public InfoFrame Info => new(
         identity.Committee.Cluster,

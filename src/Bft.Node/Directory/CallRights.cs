@@ -14,14 +14,14 @@ internal static class CallRights
     /// <param name="identity">Has the present settings.</param>
     /// <param name="caller">Who opened the call.</param>
     /// <param name="call">Serves the call until its token fires.</param>
+    /// <param name="time">The clock.</param>
     /// <param name="cancellationToken">The call is over.</param>
     /// <param name="topic">A topic that the caller must be allowed to read.</param>
     /// <param name="onChange">Is called at the start, and after the changes that the call survives.</param>
     /// <exception cref="RpcException">The caller has lost its right.</exception>
     public static async Task RunAsync(
-        NodeIdentity identity, AuthenticatedCaller caller, Func<CancellationToken, Task> call,
-        CancellationToken cancellationToken,
-        Topic? topic = null, Action? onChange = null)
+        NodeIdentity identity, AuthenticatedCaller caller, Func<CancellationToken, Task> call, TimeProvider time,
+        CancellationToken cancellationToken, Topic? topic = null, Action? onChange = null)
     {
         if (identity.Cluster.Ownership.Organisations.Count == 0 && !identity.Cluster.Directory.IsUsed)
         {
@@ -43,12 +43,12 @@ internal static class CallRights
                 throw new RpcException(new Status(StatusCode.PermissionDenied, reason));
             }
 
-            long nowMs = Environment.TickCount64;
+            long nowMs = time.MonotonicMs;
             if (nowMs < dueMs)
             {
                 if (pause is not { IsCompleted: false })
                 {
-                    pause = Task.Delay(TimeSpan.FromMilliseconds(dueMs - nowMs), CancellationToken.None);
+                    pause = Task.Delay(TimeSpan.FromMilliseconds(dueMs - nowMs), time, CancellationToken.None);
                 }
 
                 await Task.WhenAny(serving, changed, pause);

@@ -8,7 +8,7 @@ namespace Bft.Node;
 
 /// <summary>Answers the one question of a Directory call.</summary>
 internal sealed class DirectoryCall(
-    NodeIdentity identity, DirectoryKeeper keeper, CoreMailbox core, ConcurrentDictionary<string, LeaseQueue> leases)
+    NodeIdentity identity, DirectoryKeeper keeper, CoreMailbox core, ConcurrentDictionary<string, LeaseQueue> leases, TimeProvider time)
 {
     /// <summary>A witness that has not applied the batches or given the lease by then says so, and the client asks again.</summary>
     private const int WaitMaxMs = 500;
@@ -36,19 +36,19 @@ internal sealed class DirectoryCall(
             return plain with { Term = term ?? 0, MustWait = term is null };
         }
 
-        for (long end = Environment.TickCount64 + WaitMaxMs; ;)
+        for (long end = time.MonotonicMs + WaitMaxMs; ;)
         {
             Task changed = identity.DirectoryChanged.Next;
             TaskCompletionSource<DirectoryFrame> reply = new(TaskCreationOptions.RunContinuationsAsynchronously);
             core.Post(new DirectoryInput(keeper, question, asker, reply.SetResult));
             DirectoryFrame answer = await reply.Task.WaitAsync(cancellationToken);
-            long leftMs = end - Environment.TickCount64;
+            long leftMs = end - time.MonotonicMs;
             if (leftMs <= 0 || DirectoryAnswer.Parse(answer.Message.Span) is not { HasApplied: false })
             {
                 return answer;
             }
 
-            await changed.WaitAsync(TimeSpan.FromMilliseconds(leftMs), cancellationToken)
+            await changed.WaitAsync(TimeSpan.FromMilliseconds(leftMs), time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -56,18 +56,18 @@ internal sealed class DirectoryCall(
     private async Task<ulong?> TakeLeaseStepAsync(Organisation own, DirectoryFrame question, CancellationToken cancellationToken)
     {
         LeaseQueue queue = leases.GetOrAdd(own.Name, static _ => new LeaseQueue((ulong)Random.Shared.NextInt64()));
-        for (long end = Environment.TickCount64 + WaitMaxMs; ;)
+        for (long end = time.MonotonicMs + WaitMaxMs; ;)
         {
             cancellationToken.ThrowIfCancellationRequested();
             Task changed = queue.Changed.Next;
-            ulong? term = queue.Take(question.Step, question.Ticket, Environment.TickCount64);
-            long leftMs = end - Environment.TickCount64;
+            ulong? term = queue.Take(question.Step, question.Ticket, time.MonotonicMs);
+            long leftMs = end - time.MonotonicMs;
             if (term is not null || question.Step != LeaseStep.Request || leftMs <= 0)
             {
                 return term;
             }
 
-            await changed.WaitAsync(TimeSpan.FromMilliseconds(leftMs), cancellationToken)
+            await changed.WaitAsync(TimeSpan.FromMilliseconds(leftMs), time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Security.Cryptography;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
@@ -70,14 +69,15 @@ public static class NodeHost
         NodeOptions options, NodeIdentity identity, DirectoryLock directory, SighupHandler sighup, FileWatch? watch, LogQueue lines, ILogger log,
         CancellationToken cancellationToken)
     {
+        TimeProvider time = options.Time;
         using NodeInstruments instruments = new();
         using TelemetryExport? telemetry = TelemetryExport.Start(
             "bft-witness", $"witness-{identity.Index}", instruments.Meter, isScraped: options.Metrics is not null, options.OtlpEndpoint,
             log.TelemetryFailed);
-        using NodeLifetime lifetime = new(log) { OnCallFailed = instruments.OnCallFailed };
+        using NodeLifetime lifetime = new(log, time) { OnCallFailed = instruments.OnCallFailed };
         BatchStore store = new() { Pages = new PageCache(Math.Min(PageCache.BytesByDefault, options.IndexBytesMax / 4)) };
         RetentionPolicies policies = new(store);
-        Ballast ballast = new(FileDisk.At(options.DataDirectory), log, lifetime.Stopping);
+        Ballast ballast = new(FileDisk.At(options.DataDirectory), log, time, lifetime.Stopping);
         DiskSpace space = new(options.DiskSize ?? ballast.Measure, () => identity.Cluster, log) { IsTiered = options.TieringFile is not null };
         ballast.Start(space.BallastBytes);
         options = ballast.Measure().Fit(options);
@@ -95,7 +95,7 @@ public static class NodeHost
         // The mover must never wait for room, because its uploads make it.
         using Tiering? tiering = await Tiering.OpenAsync(options, identity, new RetryingDisk(disk, ballast.TryShrink), log, cancellationToken);
         disk = new RetryingDisk(disk, ballast.TryShrinkOrWait);
-        long begun = Stopwatch.GetTimestamp();
+        long begun = time.GetTimestamp();
         JournalOptions journalOptions = new()
         {
             NewId = JournalId.FromRandom(RandomNumberGenerator.GetBytes(JournalId.Bytes)),
@@ -107,7 +107,7 @@ public static class NodeHost
         using WitnessJournal journal = WitnessJournal.Open(
             disk, journalOptions, identity.Committee, identity.Index, Ed25519.Instance, role, store, topic =>
                 policies.PolicyOf(identity.Cluster, topic));
-        long loadMs = (long)Stopwatch.GetElapsedTime(begun).TotalMilliseconds;
+        long loadMs = (long)time.GetElapsedTime(begun).TotalMilliseconds;
         if (journal.Journal.WasScanned)
         {
             log.CheckpointsDamaged();
@@ -122,25 +122,25 @@ public static class NodeHost
             Index = indexShares,
             Memory = new DirectoryMemory(options.DirectoryBytesMax),
         };
-        keeper.Start(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        keeper.Start(time.WallMs);
         DiskQuotas quotas = new(journal, store, () => identity.Cluster, new DiskLedger(store, () => identity.Cluster), policies);
         quotas.Start();
         CoreMailbox mailbox = new();
         identity.OnLearned = committee => mailbox.Post(new ChainInput(committee));
         ByteBudget input = new(options.Edge.InputBytesMax);
         AdmissionBound admitted = new(options.Edge.AdmittedBytesShared, options.Edge.AdmittedBytesAlone, options.Edge.AdmittedBatches);
-        AdmissionQueue admissions = new(() => identity.Cluster, admitted)
+        AdmissionQueue admissions = new(() => identity.Cluster, admitted, time)
         {
             Instruments = instruments,
             Throttle = tiering?.Throttle,
         };
         SharedLimit replies = new(identity.Parties, options.Edge.Shared.ReplyBytes, "memory for unread replies");
-        PublisherCalls publishers = new(options.Edge) { Replies = replies };
+        PublisherCalls publishers = new(options.Edge, time) { Replies = replies };
         TopicSignals topics = new();
-        SlowReaders slowReaders = new(options.Edge) { Parties = identity.Parties, Replies = replies };
-        PeerDialer dialer = new(identity, options.Edge, log, options.Proxy);
-        using PeerLinks peers = new(identity, peer => new PeerLink(peer, dialer, options.Edge, mailbox, log));
-        PeerFetches fetches = new(dialer, mailbox, input, options.Edge) { Throttle = tiering?.Throttle };
+        SlowReaders slowReaders = new(options.Edge, time) { Parties = identity.Parties, Replies = replies };
+        PeerDialer dialer = new(identity, options.Edge, log, time, options.Proxy);
+        using PeerLinks peers = new(identity, peer => new PeerLink(peer, dialer, options.Edge, mailbox, log, time));
+        PeerFetches fetches = new(dialer, mailbox, input, options.Edge, time) { Throttle = tiering?.Throttle };
         using CatchUp catchUp = new(identity, dialer, fetches, mailbox, options.Edge, log, lifetime.Stopping);
         RepairFetches repairs = new(identity, store, dialer, fetches, mailbox, log, lifetime.Stopping);
         StoredOffers offers = new(new StoredAnswers(store, new BatchVerifier(identity.Committee.Cluster, identity.Committee.Limits, Ed25519.Instance)), publishers);
@@ -155,14 +155,14 @@ public static class NodeHost
         peers.NeedsLeavers = () => !driver.IsServingReaders;
         move.SaveCopy();
         string scrubPlace = Path.Combine(options.DataDirectory, "scrub");
-        ScrubThread scrub = new(disk, journal.Journal, store, mailbox, scrubPlace, options.ScrubBytesPerSecond, options.ScrubInterval)
+        ScrubThread scrub = new(disk, journal.Journal, store, mailbox, scrubPlace, options.ScrubBytesPerSecond, options.ScrubInterval, time)
         {
             Missing = journal.MissingSegments,
         };
-        WitnessCore core = new(driver, mailbox) { Instruments = instruments };
-        Run run = role.Memory.NextRun(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), BitConverter.ToUInt16(RandomNumberGenerator.GetBytes(sizeof(ushort))));
+        WitnessCore core = new(driver, mailbox, time) { Instruments = instruments };
+        Run run = role.Memory.NextRun(time.WallMs, BitConverter.ToUInt16(RandomNumberGenerator.GetBytes(sizeof(ushort))));
         IdleMemoryTrimmer trimmer = new(identity.Index, IdleMemoryTrimmer.Collect);
-        ConnectionLimiter limiter = new(options.Edge, log) { OrganisationOf = keeper.OrganisationOf, Parties = identity.Parties };
+        ConnectionLimiter limiter = new(options.Edge, log, time) { OrganisationOf = keeper.OrganisationOf, Parties = identity.Parties };
         StallDetector stalls = new(() => core.Progress, log);
         ConfigurationReload reload = new(options, identity, lifetime, limiter, log)
         {
@@ -171,20 +171,20 @@ public static class NodeHost
         };
         peers.OnEnded = catchUp.Disconnect;
         NodeLoad load = new(instruments, admissions, mailbox, driver, store);
-        StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload, load) { Tiering = tiering };
+        StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload, load, time) { Tiering = tiering };
         NodeGauges gauges = new(instruments.Meter, status);
         gauges.Register(() => identity.Committee, driver.Recorded, load, limiter, lines);
         gauges.Register(core);
         tiering?.Register(instruments.Meter);
         journal.SeparateRun();
-        StorageClock clock = new(new ClockHost(FileDisk.At(options.DataDirectory)), () => journal.ClockMs);
-        ListCall listings = new(new Catalog(store, clock), store, quotas.Consumers, mailbox, options.Edge.MessagePatience);
+        StorageClock clock = new(new ClockHost(FileDisk.At(options.DataDirectory), time), () => journal.ClockMs);
+        ListCall listings = new(new Catalog(store, clock), store, quotas.Consumers, mailbox, options.Edge.MessagePatience, time);
         Sessions sessions = new(identity, options.Edge, limiter);
         await using WebApplication app = GrpcServer.Build(
             identity,
             options.Edge,
             limiter,
-            new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.WriteBacks, topics, slowReaders, status, listings, instruments, lifetime)
+            new WitnessService(identity, options.Edge, sessions, store, mailbox, admissions, publishers, driver.WriteBacks, topics, slowReaders, status, listings, instruments, lifetime, time)
             {
                 IsServingReaders = () => driver.IsServingReaders,
                 MayServe = driver.MayServe,
@@ -236,7 +236,7 @@ public static class NodeHost
             await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, status.Probe);
             string onSocket = identity.Self.Socket is { } socket ? $" and, without TLS, on unix:{socket}" : "";
             log.Ready($"https://{identity.Listen}{onSocket}", identity.Committee.Cluster, journal.Journal.DurableMark, store.StreamCount, loadMs);
-            await await Task.WhenAny(core.Ended, inPlace, Task.Delay(Timeout.Infinite, cancellationToken));
+            await await Task.WhenAny(core.Ended, inPlace, Task.Delay(Timeout.InfiniteTimeSpan, time, cancellationToken));
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {

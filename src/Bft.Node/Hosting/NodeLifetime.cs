@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 namespace Bft.Node;
 
 /// <summary>Whether the process is to stop, and why.</summary>
-internal sealed class NodeLifetime(ILogger log) : IDisposable
+internal sealed class NodeLifetime(ILogger log, TimeProvider time) : IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private volatile CancellationTokenSource _calls = new();
@@ -83,13 +83,13 @@ internal sealed class NodeLifetime(ILogger log) : IDisposable
     }
 
     /// <summary>Until the process begins to stop.</summary>
-    /// <param name="look">Gets the time. Unit: milliseconds, as <see cref="Environment.TickCount64"/> counts them.</param>
+    /// <param name="look">Gets the time. Unit: milliseconds, as <c>MonotonicMs</c> counts them.</param>
     public async Task EverySecondAsync(Action<long> look)
     {
         while (!Stopping.IsCancellationRequested)
         {
-            await Task.Delay(Polling.PauseFor(TimeSpan.FromSeconds(1)), Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            look(Environment.TickCount64);
+            await time.PauseAboutAsync(TimeSpan.FromSeconds(1), Stopping);
+            look(time.MonotonicMs);
         }
     }
 

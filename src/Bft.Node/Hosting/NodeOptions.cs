@@ -93,6 +93,9 @@ public sealed record NodeOptions
     /// <summary>The disk under the data directory; tests put one there that fails or waits. <value>Default: the real one.</value></summary>
     internal Func<string, IDisk> Disk { get; init; } = FileDisk.At;
 
+    /// <summary>The clock of all parts. Only measurements of this machine's speed, and the waits of threads, use the system's.</summary>
+    internal TimeProvider Time { get; init; } = TimeProvider.System;
+
     /// <summary>Measures the disk in place of the file system. Tests set it.</summary>
     internal Func<DiskSize>? DiskSize { get; init; }
 

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Model;
@@ -16,13 +15,13 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
 
     private readonly MessageCounts _counts = new();
 
-    /// <summary>One query reads statements for at most this many ticks of <see cref="Stopwatch"/>. Later queries continue the count.</summary>
-    public long CountingTime { get; init; } = Stopwatch.Frequency / 2;
+    /// <summary>One query reads statements for at most this many ticks of the system's clock. Later queries continue the count.</summary>
+    public long CountingTime { get; init; } = TimeProvider.System.TimestampFrequency / 2;
 
     /// <summary>Returns the frames of the answer, each made when it is needed.</summary>
     public IEnumerable<ListingFrame> Answer(QueryFrame query, Predicate<Topic> mayRead)
     {
-        long deadline = Stopwatch.GetTimestamp() + CountingTime;
+        long deadline = TimeProvider.System.GetTimestamp() + CountingTime;
         if (query.Topic is not { } topic)
         {
             return Page(query, mayRead, deadline);

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text;
 using Bft.Storage;
 
@@ -21,7 +20,7 @@ internal interface IClockHost
 }
 
 /// <summary>The real machine, and the file <c>clock</c> in the data directory.</summary>
-internal sealed class ClockHost(FileDisk disk) : IClockHost
+internal sealed class ClockHost(FileDisk disk, TimeProvider time) : IClockHost
 {
     private const string Name = "clock";
     private const int LinesMax = 8192;
@@ -33,9 +32,9 @@ internal sealed class ClockHost(FileDisk disk) : IClockHost
         ? string.Concat((id + string.Concat(Read("/proc/self/timens_offsets"))).Where(letter => !char.IsWhiteSpace(letter)))
         : Guid.NewGuid().ToString();
 
-    public long MonotonicMs => (long)Stopwatch.GetElapsedTime(0).TotalMilliseconds;
+    public long MonotonicMs => (long)time.GetElapsedTime(0).TotalMilliseconds;
 
-    public long UnixMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+    public long UnixMs => time.WallMs;
 
     public IReadOnlyList<string> Load() => Read(_path);
 

@@ -8,7 +8,7 @@ namespace Bft.Node;
 
 /// <summary>Serves list calls. Answers are computed one frame at a time, so all callers together use at most one core.</summary>
 #pragma warning disable CA1001 // A semaphore holds nothing unless its wait handle is used.
-internal sealed class ListCall(Catalog catalog, BatchStore store, ConsumerPositions consumers, CoreMailbox core, TimeSpan queryTimeout)
+internal sealed class ListCall(Catalog catalog, BatchStore store, ConsumerPositions consumers, CoreMailbox core, TimeSpan queryTimeout, TimeProvider time)
 #pragma warning restore CA1001
 {
     private readonly SemaphoreSlim _turn = new(1);
@@ -47,7 +47,7 @@ internal sealed class ListCall(Catalog catalog, BatchStore store, ConsumerPositi
                 return;
             }
 
-            HeadInput head = new(query, store, catalog, () => identity.Cluster, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+            HeadInput head = new(query, store, catalog, () => identity.Cluster, () => time.WallMs);
             core.Post(head);
             await head.Copied.WaitAsync(cancellationToken);
             await WriteAsync(head.Sign, writer, cancellationToken);
@@ -85,8 +85,7 @@ internal sealed class ListCall(Catalog catalog, BatchStore store, ConsumerPositi
 
     private async Task<QueryFrame> QueryAsync(IAsyncStreamReader<IListRequest> requests, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(queryTimeout);
+        using CancellationTokenSource limit = time.StartTimeout(queryTimeout, cancellationToken);
         IListRequest? first = await requests.MoveNext(limit.Token) ? requests.Current : null;
         return first as QueryFrame ?? throw new RpcException(new Status(
             StatusCode.InvalidArgument, (first as MalformedFrame)?.Sentence ?? "The first message after the welcome must be a query."));

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
@@ -17,7 +16,7 @@ internal sealed class MessageCounts
     /// <param name="log">The stream.</param>
     /// <param name="from">The first slot, at or above the floor.</param>
     /// <param name="end">The end of the stream.</param>
-    /// <param name="deadline">A timestamp of <see cref="Stopwatch"/>. What is not read by then is estimated.</param>
+    /// <param name="deadline">A timestamp of the system's clock. What is not read by then is estimated.</param>
     public (long Messages, bool IsEstimate) Count(StreamLog log, Sequence from, Sequence end, long deadline)
     {
         if (from >= end)
@@ -72,7 +71,7 @@ internal sealed class MessageCounts
                 (_origin, Next, Total, _sums) = (floor, floor, 0, null);
             }
 
-            while (Next < end && Stopwatch.GetTimestamp() < deadline)
+            while (Next < end && TimeProvider.System.GetTimestamp() < deadline)
             {
                 Total += MessagesIn(log, Next);
                 if ((++Next - _origin) % SlotsPerSum == 0)
@@ -93,7 +92,7 @@ internal sealed class MessageCounts
 
             int next = (int)((slot - _origin - 1) / SlotsPerSum);
             (ulong above, sum) = next < _sums?.Count ? (_origin + ((ulong)(next + 1) * SlotsPerSum), _sums[next]) : (Next, Total);
-            for (; slot < above && Stopwatch.GetTimestamp() < deadline; slot++)
+            for (; slot < above && TimeProvider.System.GetTimestamp() < deadline; slot++)
             {
                 sum -= MessagesIn(log, slot);
             }

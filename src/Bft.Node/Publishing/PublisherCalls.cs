@@ -6,7 +6,7 @@ using Bft.Wire.Frames;
 namespace Bft.Node;
 
 /// <summary>The open publish calls, by the publisher's key. Bound: the cluster's clients, each with its most sessions.</summary>
-internal sealed class PublisherCalls(EdgeLimits limits)
+internal sealed class PublisherCalls(EdgeLimits limits, TimeProvider time)
 {
     private readonly ConcurrentDictionary<PublicKey, Call[]> _calls = new();
     private readonly ConcurrentDictionary<PublicKey, OutboxTotal> _totals = new();
@@ -36,7 +36,7 @@ internal sealed class PublisherCalls(EdgeLimits limits)
 
     /// <summary>For a call that begins.</summary>
     public Outbox<IPublishReply> NewOutbox(PublicKey publisher) =>
-        new(limits.OutboxBytesMax, _totals.GetOrAdd(publisher, static (_, bytesMax) => new OutboxTotal(bytesMax), limits.OutboxBytesPerIdentityMax))
+        new(limits.OutboxBytesMax, time, _totals.GetOrAdd(publisher, static (_, bytesMax) => new OutboxTotal(bytesMax), limits.OutboxBytesPerIdentityMax))
         {
             TipInterval = TimeSpan.FromMilliseconds(50),
             Share = Replies?.ShareOf(publisher),

@@ -13,7 +13,7 @@ using Microsoft.Extensions.Logging;
 namespace Bft.Node;
 
 /// <summary>Dials other witnesses, by TLS or over their sockets on this host, and says hello with this witness's key.</summary>
-internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, ILogger log, Uri? proxy = null)
+internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, ILogger log, TimeProvider time, Uri? proxy = null)
 {
     private readonly LocalSocket?[] _sockets = new LocalSocket?[CommitteeSize.Max];
 
@@ -100,7 +100,7 @@ internal sealed class PeerDialer(NodeIdentity identity, EdgeLimits limits, ILogg
         bool any;
         try
         {
-            any = await replies.MoveNext(CancellationToken.None).WaitAsync(limits.HelloTimeout);
+            any = await replies.MoveNext(CancellationToken.None).WaitAsync(limits.HelloTimeout, time);
         }
         catch (TimeoutException late)
         {

@@ -11,7 +11,7 @@ namespace Bft.Node;
 /// Fetches from a peer what a validator asks for, and passes the verified frames to the core. The bytes in progress are
 /// bounded for each call.
 /// </summary>
-internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudget input, EdgeLimits limits)
+internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudget input, EdgeLimits limits, TimeProvider time)
 {
     private static readonly TimeSpan ReportInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan HeartbeatPause = TimeSpan.FromMilliseconds(10);
@@ -64,7 +64,7 @@ internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudge
             if (call.ResponseStream.Current is HeartbeatFrame)
             {
                 // A correct peer sends four a second, and a faulty one must not keep the core busy with them.
-                await Task.Delay(HeartbeatPause, cancellationToken);
+                await Task.Delay(HeartbeatPause, time, cancellationToken);
             }
         }
     }
@@ -78,7 +78,7 @@ internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudge
             return await next;
         }
 
-        using ProgressTimeout limit = new(traffic, limits.HelloTimeout, cancellationToken, periodsMax: int.MaxValue);
+        using ProgressTimeout limit = new(traffic, limits.HelloTimeout, cancellationToken, periodsMax: int.MaxValue, time);
         try
         {
             return await next.WaitAsync(limit.Token);
@@ -92,7 +92,7 @@ internal sealed class PeerFetches(PeerDialer dialer, CoreMailbox core, ByteBudge
     private async Task ReportAsync(FetchOrder order, Traffic traffic, CancellationToken cancellationToken)
     {
         ByteBudget budget = new(limits.InputBytesPerCallMax, input);
-        using PeriodicTimer timer = new(ReportInterval);
+        using PeriodicTimer timer = new(ReportInterval, time);
         long reported = traffic.Received;
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {

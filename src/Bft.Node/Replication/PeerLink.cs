@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
@@ -11,9 +10,9 @@ using Microsoft.Extensions.Logging;
 namespace Bft.Node;
 
 /// <summary>The call on which this witness tells one peer what it acks and stores (W7, W8); dialled again for ever.</summary>
-internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits limits, CoreMailbox core, ILogger log)
+internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits limits, CoreMailbox core, ILogger log, TimeProvider time)
 {
-    private static readonly Retry Redial = new(Backoff.Dialing, TimeProvider.System)
+    private readonly Retry _redial = new(Backoff.Dialing, time)
     {
         When = failure => failure is RpcException or TimeoutException,
     };
@@ -21,7 +20,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
     /// <summary>So many may end soon, one after the other: a peer starts, stops, or reads cluster.yaml again.</summary>
     private const int SoonMax = 3;
 
-    private const double PauseMaxSeconds = 60;
+    private static readonly Backoff AfterShortSessions = new(FirstMs: 1_000, MaxMs: 60_000);
 
     private const int ReasonLengthMax = 512;
 
@@ -45,7 +44,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
     public bool IsConnected => _outbox is not null;
 
     /// <summary>Milliseconds since anything came from the peer, on any call; 0 when nothing ever did.</summary>
-    public ulong LastHeardMs => Volatile.Read(ref _heardAt) is > 0 and long at ? (ulong)Stopwatch.GetElapsedTime(at).TotalMilliseconds : 0;
+    public ulong LastHeardMs => Volatile.Read(ref _heardAt) is > 0 and long at ? (ulong)time.GetElapsedTime(at).TotalMilliseconds : 0;
 
     /// <summary>What the peer may cost, over all its calls.</summary>
     public Allowance Allowance { get; } = new();
@@ -70,7 +69,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
 
     public bool WasHeardWithin(ulong milliseconds) => Volatile.Read(ref _heardAt) > 0 && LastHeardMs < milliseconds;
 
-    public void Heard() => Volatile.Write(ref _heardAt, Stopwatch.GetTimestamp());
+    public void Heard() => Volatile.Write(ref _heardAt, time.GetTimestamp());
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -80,7 +79,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
             _openedAt = 0;
             try
             {
-                await Redial.RunAsync(ExchangeAsync, cancellationToken);
+                await _redial.RunAsync(ExchangeAsync, cancellationToken);
             }
             catch (Exception e) when (e is RpcException or TimeoutException or OperationCanceledException or InvalidOperationException)
             {
@@ -92,11 +91,10 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
             }
 
             // A peer that ends each session at once must not be dialled in a tight loop.
-            soon = _openedAt > 0 && Environment.TickCount64 - _openedAt < Backoff.GoodSessionMs ? soon + 1 : 0;
+            soon = _openedAt > 0 && time.MonotonicMs - _openedAt < Backoff.GoodSessionMs ? soon + 1 : 0;
             if (soon > SoonMax)
             {
-                TimeSpan pause = TimeSpan.FromSeconds(Math.Min(PauseMaxSeconds, 0.25 * (1 << Math.Min(soon - SoonMax, 8))));
-                await Task.Delay(pause, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await time.PauseAsync(AfterShortSessions.DelayAfter(soon - SoonMax - 1), cancellationToken);
             }
         }
     }
@@ -112,7 +110,7 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
     {
         while (!IsWanted())
         {
-            await Task.Delay(TimeSpan.FromMilliseconds(200), cancellationToken);
+            await Task.Delay(TimeSpan.FromMilliseconds(200), time, cancellationToken);
         }
 
         // A channel of its own each time: the address may have been replaced, the socket be there or gone.
@@ -126,18 +124,18 @@ internal sealed class PeerLink(WitnessIndex peer, PeerDialer dialer, EdgeLimits 
         catch (Exception e) when (e is (RpcException and not PeerDialer.RedialException) or TimeoutException
             && !cancellationToken.IsCancellationRequested)
         {
-            _failures.OnFailed(dialer.AddressOf(Peer), Reason(e), Environment.TickCount64);
+            _failures.OnFailed(dialer.AddressOf(Peer), Reason(e), time.MonotonicMs);
             throw;
         }
 
         _failures.OnConnected();
-        Outbox<IExchangeRequest> outbox = new(limits.OutboxBytesMax) { TipInterval = TimeSpan.FromMilliseconds(100) };
+        Outbox<IExchangeRequest> outbox = new(limits.OutboxBytesMax, time) { TipInterval = TimeSpan.FromMilliseconds(100) };
         using CancellationTokenRegistration stop = cancellationToken.UnsafeRegister(static outbox => ((Outbox<IExchangeRequest>)outbox!).Close(), outbox);
         _outbox = outbox;
         try
         {
             Heard();
-            _openedAt = Environment.TickCount64;
+            _openedAt = time.MonotonicMs;
             if (channel.IsLocal)
             {
                 log.PeerConnectedLocally(Peer.Value);

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using Bft.Storage;
 
@@ -12,7 +11,8 @@ namespace Bft.Node;
 /// <param name="placeFile">Holds the last segment read, and when the round began. Losing it costs a round.</param>
 /// <param name="bytesPerSecond">0: no scrub.</param>
 /// <param name="interval">From the beginning of a round to that of the next, at least.</param>
-internal sealed class ScrubThread(IDisk disk, Journal journal, BatchStore store, CoreMailbox core, string placeFile, long bytesPerSecond, TimeSpan interval)
+/// <param name="time">The clock.</param>
+internal sealed class ScrubThread(IDisk disk, Journal journal, BatchStore store, CoreMailbox core, string placeFile, long bytesPerSecond, TimeSpan interval, TimeProvider time)
 {
     /// <summary>Each object is read in one round of this many. A prime number spreads them evenly.</summary>
     private const int ObjectRounds = 29;
@@ -56,13 +56,13 @@ internal sealed class ScrubThread(IDisk disk, Journal journal, BatchStore store,
         while (bytesPerSecond > 0 && !stopping.IsCancellationRequested)
         {
             // More to wait than the whole interval: the clock was set back.
-            if (scrub.Done == 0 && begun + interval - DateTimeOffset.UtcNow is { Ticks: > 0 } rest && rest <= interval)
+            if (scrub.Done == 0 && begun + interval - time.GetUtcNow() is { Ticks: > 0 } rest && rest <= interval)
             {
                 stopping.WaitHandle.WaitOne(rest < TimeSpan.FromMinutes(1) ? rest : TimeSpan.FromMinutes(1));
                 continue;
             }
 
-            begun = scrub.Done == 0 ? DateTimeOffset.UtcNow : begun;
+            begun = scrub.Done == 0 ? time.GetUtcNow() : begun;
             if (!Round(scrub, begun, stopping))
             {
                 return;
@@ -73,7 +73,7 @@ internal sealed class ScrubThread(IDisk disk, Journal journal, BatchStore store,
     /// <returns>False when it was interrupted.</returns>
     private bool Round(Scrub scrub, DateTimeOffset begun, CancellationToken stopping)
     {
-        long started = Stopwatch.GetTimestamp();
+        long started = time.GetTimestamp();
         long read = 0;
         long done = scrub.Done;
         long round = begun.UtcTicks / Math.Max(1, interval.Ticks);
@@ -92,7 +92,7 @@ internal sealed class ScrubThread(IDisk disk, Journal journal, BatchStore store,
             }
 
             read += step.Bytes;
-            TimeSpan ahead = TimeSpan.FromSeconds((double)read / bytesPerSecond) - Stopwatch.GetElapsedTime(started);
+            TimeSpan ahead = TimeSpan.FromSeconds((double)read / bytesPerSecond) - time.GetElapsedTime(started);
             if (stopping.IsCancellationRequested || (ahead > TimeSpan.FromMilliseconds(10) && stopping.WaitHandle.WaitOne(ahead)))
             {
                 return false;
@@ -110,7 +110,7 @@ internal sealed class ScrubThread(IDisk disk, Journal journal, BatchStore store,
             string[] words = File.ReadAllText(placeFile).Split(' ');
             return words.Length == 2
                 && long.TryParse(words[0], NumberStyles.None, CultureInfo.InvariantCulture, out long done)
-                && long.TryParse(words[1], NumberStyles.None, CultureInfo.InvariantCulture, out long begun) && begun <= DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()
+                && long.TryParse(words[1], NumberStyles.None, CultureInfo.InvariantCulture, out long begun) && begun <= time.WallMs
                 ? (done, DateTimeOffset.FromUnixTimeMilliseconds(begun))
                 : default;
         }

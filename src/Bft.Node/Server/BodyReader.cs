@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Diagnostics;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Bft.Crypto;
@@ -45,9 +44,6 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
     /// <summary>Gives the place of its session back. Called once, when the response is read or given up; null without a session.</summary>
     public Action? OnOver { get; set; }
 
-    /// <summary>The clock, which only rises.</summary>
-    public Func<long> NowMs { get; init; } = static () => Environment.TickCount64;
-
     /// <summary>A message has been under way for longer than its length explains, and has stopped growing.</summary>
     /// <remarks>One slow line carries all calls of a client to all witnesses, so each call may get very little of it.</remarks>
     public bool IsOverdue(long nowMs, TimeSpan patience) =>
@@ -73,14 +69,14 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
     protected override void OnExamined(long bytes)
     {
         Window.RoundTrip = TimeSpan.FromTicks(Math.Min(Window.RoundTrip.Ticks, state.RoundTrips.Shortest.Ticks));
-        state.Grant(stream, Window.OnRead(bytes, Stopwatch.GetElapsedTime(0), state.IsMemoryShort));
+        state.Grant(stream, Window.OnRead(bytes, state.Time.GetElapsedTime(0), state.IsMemoryShort));
     }
 
     protected override void OnTaken(long taken, long left)
     {
         if (left / GrowthBytesMin > _unfinished / GrowthBytesMin)
         {
-            Volatile.Write(ref _grewAt, NowMs());
+            Volatile.Write(ref _grewAt, state.Time.MonotonicMs);
         }
 
         // A reader that takes nothing of what is there waits for the rest of a message.
@@ -92,7 +88,7 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
         }
         else if (_unfinishedSince == 0)
         {
-            Volatile.Write(ref _unfinishedSince, NowMs());
+            Volatile.Write(ref _unfinishedSince, state.Time.MonotonicMs);
         }
     }
 }

@@ -82,7 +82,7 @@ internal sealed class CallAdmission(ConnectionLimiter limiter, TimeSpan? lastRea
         }
     }
 
-    private void Tell(BodyReader call, string why) => limiter.FailedCalls.Tell(call.Caller, call.ConnectionState.Address, why, Environment.TickCount64);
+    private void Tell(BodyReader call, string why) => limiter.FailedCalls.Tell(call.Caller, call.ConnectionState.Address, why, limiter.Time.MonotonicMs);
 
     /// <summary>Of a response without a message the trailers are headers.</summary>
     private static string? Ending(HttpContext http, string name) =>

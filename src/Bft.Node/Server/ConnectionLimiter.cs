@@ -14,7 +14,7 @@ namespace Bft.Node;
 /// keeps its open sessions and may still open a few connections per second, because a correct client may share that
 /// address.
 /// </remarks>
-internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
+internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log, TimeProvider time)
 {
     /// <summary>Connections that a peer always has room for: it needs two, and some more while they are dialled again.</summary>
     private const int PeerConnections = 8;
@@ -35,6 +35,8 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
     private long _unread;
     private long _lastLogMs;
     private int _unlogged;
+
+    public TimeProvider Time => time;
 
     /// <summary>Addresses of strangers.</summary>
     public Bans<NetworkPart> Addresses { get; } = new(limits);
@@ -111,7 +113,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
     /// <summary>Counts an offence against a key that was proven.</summary>
     public void Offend(PublicKey owner, double weight, string why)
     {
-        if (Identities.Offend(owner, weight, Environment.TickCount64) is { } length)
+        if (Identities.Offend(owner, weight, time.MonotonicMs) is { } length)
         {
             LogLimited(() => log.KeyBanned(owner, (long)Math.Round(length.TotalSeconds), why));
         }
@@ -288,7 +290,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
         {
             Offend(key, weight, why);
         }
-        else if (Addresses.Offend(address, weight, Environment.TickCount64) is { } length)
+        else if (Addresses.Offend(address, weight, time.MonotonicMs) is { } length)
         {
             LogLimited(() => log.AddressLimited(address.ToString(), limits.BannedEntriesPerSecond, (long)Math.Round(length.TotalSeconds), why));
         }
@@ -296,7 +298,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
 
     private bool TryEnter(ConnectionState state)
     {
-        long now = Environment.TickCount64;
+        long now = time.MonotonicMs;
         if (!Addresses.MayEnter(state.Address, now))
         {
             return false;
@@ -385,7 +387,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
     /// <returns>Who is to go for it when too many wait: the oldest of the address that has most of them. See also <see cref="EdgeLimits.OpeningGrace"/>.</returns>
     private ConnectionState? TakePlace(ConnectionState state)
     {
-        state.WaitingSinceMs = Environment.TickCount64;
+        state.WaitingSinceMs = time.MonotonicMs;
         state.Place = _waiting.AddLast(state);
         _addresses[state.Address].Waiting++;
         ConnectionState? oldest = _waiting.Count > limits.StrangersMax ? _waiting.MaxBy(other => _addresses[other.Address].Waiting) : null;
@@ -473,7 +475,7 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log)
     /// <summary>One line a second at most: what strangers make happen must not fill a disk.</summary>
     private void LogLimited(Action write)
     {
-        long now = Environment.TickCount64;
+        long now = time.MonotonicMs;
         int unlogged;
         lock (_lock)
         {

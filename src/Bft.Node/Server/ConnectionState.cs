@@ -87,9 +87,11 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
 
     public ReceiveWindow NewWindow() => new(limits.StreamWindowBytes, limits.StreamWindowBytesMax);
 
+    public TimeProvider Time => limiter.Time;
+
     /// <summary>Times a call's hello. On an authenticated connection, it or the challenge may wait behind other batches.</summary>
-    public ProgressTimeout NewHelloTimeout(TimeProvider time, CancellationToken cancellationToken) =>
-        new(Traffic, limits.HelloTimeout, cancellationToken, IsKnown ? HelloTimeoutsMax : 1, time);
+    public ProgressTimeout NewHelloTimeout(CancellationToken cancellationToken) =>
+        new(Traffic, limits.HelloTimeout, cancellationToken, IsKnown ? HelloTimeoutsMax : 1, Time);
 
     public void Grant(int stream, int bytes)
     {

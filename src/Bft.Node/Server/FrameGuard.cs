@@ -94,7 +94,7 @@ internal sealed class FrameGuard(PipeReader inner, ConnectionState state, EdgeLi
         }
 
         bool isFilled = type == Http2FrameType.Data && length >= TinyData + (_padded is null ? 0 : byte.MaxValue);
-        if (!isFilled && !_budget.TryTake(state.IsKnown, state.Windows?.FilledFrames ?? 0, Environment.TickCount64))
+        if (!isFilled && !_budget.TryTake(state.IsKnown, state.Windows?.FilledFrames ?? 0, state.Time.MonotonicMs))
         {
             state.Expel("sent too many HTTP/2 frames without content");
         }

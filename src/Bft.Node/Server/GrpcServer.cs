@@ -136,7 +136,7 @@ internal static class GrpcServer
         async Task GuardedAsync(ConnectionContext connection, ConnectionDelegate next)
         {
             ConnectionState state = connection.Features.GetRequiredFeature<ConnectionState>();
-            WindowWriter windows = state.Windows = new WindowWriter(limits.StreamWindowBytes, pool);
+            WindowWriter windows = state.Windows = new WindowWriter(limits.StreamWindowBytes, pool, state.Time);
             Task writing = windows.CopyToAsync(state.Traffic.Count(
                 connection.Features.Get<ISslStreamFeature>()?.SslStream ?? connection.Transport.Output.AsStream(leaveOpen: true)));
             connection.Transport = new GuardedTransport(new FrameGuard(connection.Transport.Input, state, limits), windows.Writer);

@@ -6,8 +6,9 @@ namespace Bft.Node;
 
 /// <summary>Frames that wait for one call's writer. Bounded in bytes: when it overflows the call ends, and what matters is sent again on the next one.</summary>
 /// <param name="bytesMax">Unit: bytes.</param>
+/// <param name="time">The clock.</param>
 /// <param name="all">What waits on all calls of the same key; null: nobody counts it.</param>
-internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
+internal sealed class Outbox<T>(int bytesMax, TimeProvider time, OutboxTotal? all = null)
     where T : class, IFrame
 {
     /// <summary>With less an outbox is not to blame that all together hold too much. Unit: bytes.</summary>
@@ -32,7 +33,7 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
     public SharedLimit.Share? Share { get; init; }
 
     /// <summary>Cancelled when the outbox overflowed: the call is to end.</summary>
-    public CancellationTokenSource Over { get; } = new();
+    public CancellationTokenSource Over { get; } = time.StartTimeout(Timeout.InfiniteTimeSpan);
 
     public void Post(T frame, int bytes)
     {
@@ -124,7 +125,7 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
                 changed = _changed.Next;
             }
 
-            await changed.WaitAsync(pause > TimeSpan.Zero ? pause : heartbeatInterval, Over.Token)
+            await changed.WaitAsync(pause > TimeSpan.Zero ? pause : heartbeatInterval, time, Over.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Over.Token.ThrowIfCancellationRequested();
             isHeartbeatDue = !changed.IsCompleted;
@@ -132,14 +133,14 @@ internal sealed class Outbox<T>(int bytesMax, OutboxTotal? all = null)
     }
 
     private TimeSpan PauseOfTips() => _tips.Count > 0 && _tips.Count == _frames.Count && _bytes < SmallBytes
-        ? TimeSpan.FromMilliseconds(_tipsDueMs - Environment.TickCount64)
+        ? TimeSpan.FromMilliseconds(_tipsDueMs - time.MonotonicMs)
         : TimeSpan.Zero;
 
     private bool TryTake(List<T> into)
     {
         if (_tips.Count > 0)
         {
-            _tipsDueMs = Environment.TickCount64 + (long)TipInterval.TotalMilliseconds;
+            _tipsDueMs = time.MonotonicMs + (long)TipInterval.TotalMilliseconds;
         }
 
         into.AddRange(_frames);

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
 using Bft.Configuration;
@@ -45,9 +44,9 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         Committee committee = settings.Committee;
         ChallengeFrame challenge = new(nonce) { Cluster = committee.Cluster, Epoch = committee.Epoch, Chain = committee.Chain };
         await replies.WriteAsync((TReply)(object)challenge, cancellationToken);
-        long challenged = Stopwatch.GetTimestamp();
+        long challenged = limiter.Time.GetTimestamp();
         HelloFrame hello = await HelloAsync(requests, call, cancellationToken);
-        TimeSpan roundTrip = Stopwatch.GetElapsedTime(challenged);
+        TimeSpan roundTrip = limiter.Time.GetElapsedTime(challenged);
         if (isForPeers && hello.Epoch.Value > committee.Epoch.Value)
         {
             // E1: the caller's key may be one that only the change names.
@@ -111,7 +110,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
     /// <exception cref="RpcException">The key is banned. For how long is there to be read by a program too. Unit: ms.</exception>
     public static void ThrowIfHeldOff(ConnectionLimiter limiter, PublicKey client)
     {
-        if (limiter.Identities.Remaining(client, Environment.TickCount64) is { Ticks: > 0 } wait)
+        if (limiter.Identities.Remaining(client, limiter.Time.MonotonicMs) is { Ticks: > 0 } wait)
         {
             throw new RpcException(
                 new Status(StatusCode.ResourceExhausted,
@@ -197,7 +196,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
     private async Task<HelloFrame> HelloAsync<TRequest>(IAsyncStreamReader<TRequest> requests, BodyReader call, CancellationToken cancellationToken)
         where TRequest : class, IFrame
     {
-        using ProgressTimeout timeout = call.ConnectionState.NewHelloTimeout(TimeProvider.System, cancellationToken);
+        using ProgressTimeout timeout = call.ConnectionState.NewHelloTimeout(cancellationToken);
         try
         {
             IFrame? first = await requests.MoveNext(timeout.Token) ? requests.Current : null;

@@ -7,7 +7,7 @@ namespace Bft.Node;
 /// Bounded for each key, and for all together as far as they have waited for a second, in which whoever reads at all takes a batch. Beyond it the key that holds most loses the call that has waited longest,
 /// which resumes from its cursor (R6). A party is also bounded at once, because its many keys could fill the heap within that second.
 /// </remarks>
-internal sealed class SlowReaders(EdgeLimits limits)
+internal sealed class SlowReaders(EdgeLimits limits, TimeProvider time)
 {
     private const int PatienceMs = 1000;
 
@@ -31,7 +31,7 @@ internal sealed class SlowReaders(EdgeLimits limits)
     /// <returns>To be disposed when the call waits no longer.</returns>
     public Wait Begin(PublicKey reader, int bytes)
     {
-        Wait begun = new(this, reader, bytes + limits.ResponseBufferBytes, Environment.TickCount64)
+        Wait begun = new(this, reader, bytes + limits.ResponseBufferBytes, time.MonotonicMs)
         {
             Share = Replies?.ShareOf(reader),
             SharedBytes = bytes + GatheredBytes,

@@ -15,8 +15,7 @@ namespace Bft.Node;
 internal sealed class WitnessService(
     NodeIdentity identity, EdgeLimits limits, Sessions sessions, BatchStore store, CoreMailbox core, AdmissionQueue admissions,
     PublisherCalls publishers, PendingWriteBacks writeBacks, TopicSignals topics, SlowReaders slowReaders, StatusReport status,
-    ListCall listings,
-    NodeInstruments instruments, NodeLifetime lifetime) : WitnessServiceBase
+    ListCall listings, NodeInstruments instruments, NodeLifetime lifetime, TimeProvider time) : WitnessServiceBase
 {
     /// <summary>How long a publisher's call goes on once the client closed its side: a flush, and what waits before it, take far less.</summary>
     private static readonly TimeSpan LastAnswersTime = TimeSpan.FromSeconds(1);
@@ -77,9 +76,9 @@ internal sealed class WitnessService(
                     Present = () => identity.Cluster,
                     MayServe = MayServe,
                 };
-                FetchCall call = new(answers, RangeWriterOf(responseStream, session, context));
+                FetchCall call = new(answers, RangeWriterOf(responseStream, session, context), time);
                 await _reading.RunAsync(session.Client, () =>
-                    CallRights.RunAsync(identity, session, allowed => call.RunAsync(requestStream, allowed), over));
+                    CallRights.RunAsync(identity, session, allowed => call.RunAsync(requestStream, allowed), time, over));
             },
             context.CancellationToken);
 
@@ -138,11 +137,10 @@ internal sealed class WitnessService(
             {
                 AuthenticatedCaller session =
                     await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
-                using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(over);
-                limit.CancelAfter(limits.MessagePatience);
+                using CancellationTokenSource limit = time.StartTimeout(limits.MessagePatience, over);
                 IStatusRequest? request = await requestStream.MoveNext(limit.Token) ? requestStream.Current : null;
                 await AwaitTakeOverAsync(over);
-                DirectoryFrame answer = await new DirectoryCall(identity, Keeper, core, _leases).AnswerAsync(request, session.Client, over);
+                DirectoryFrame answer = await new DirectoryCall(identity, Keeper, core, _leases, time).AnswerAsync(request, session.Client, over);
                 await responseStream.WriteAsync(answer with { Format = DirectoryCodec.Format }, over);
             },
             context.CancellationToken);
@@ -153,7 +151,7 @@ internal sealed class WitnessService(
         while (!IsServingReaders())
         {
             ThrowIfNoMember();
-            await Task.Delay(TakeOverPoll, cancellationToken);
+            await Task.Delay(TakeOverPoll, time, cancellationToken);
         }
     }
 
@@ -217,7 +215,7 @@ internal sealed class WitnessService(
         {
             Digest told = default;
             await CallRights.RunAsync(
-                identity, session, allowed => call.ReadAllAsync(requests, allowed), over.Token, onChange: () =>
+                identity, session, allowed => call.ReadAllAsync(requests, allowed), time, over.Token, onChange: () =>
             {
                 if (identity.Cluster.Directory.Digest is var now && now != told)
                 {
@@ -226,7 +224,7 @@ internal sealed class WitnessService(
             });
 
             // The client closed its side; the answers to what it sent last come from the core, and some only after a flush.
-            await Task.Delay(LastAnswersTime, over.Token);
+            await Task.Delay(LastAnswersTime, time, over.Token);
         }
     }
 
@@ -234,7 +232,7 @@ internal sealed class WitnessService(
         where T : class, IFrame
     {
         BodyReader call = context.GetHttpContext().Features.GetRequiredFeature<BodyReader>();
-        return new RangeWriter<T>(Bounded(replies, session, context), limits.SlowConsumerTimeout, () => call.ReadProgress)
+        return new RangeWriter<T>(Bounded(replies, session, context), limits.SlowConsumerTimeout, time, () => call.ReadProgress)
         {
             OnServed = instruments.OnServed,
             StoreBytes = StoreBytes,
@@ -272,9 +270,9 @@ internal sealed class WitnessService(
                 // The change that ends the wait may take the right away, and the call ends only a moment later.
                 MayServe = () => session.Peer is not null || (MayServe(start.Topic) && identity.Cluster.MayRead(start.Topic, session.Client)),
             };
-            SubscribeCall subscription = new(feed, watch.Signal, limits.HeartbeatInterval, writer);
+            SubscribeCall subscription = new(feed, watch.Signal, limits.HeartbeatInterval, writer, time);
             await CallRights.RunAsync(
-                identity, session, allowed => subscription.RunAsync(cancellationToken, allowed), cancellationToken,
+                identity, session, allowed => subscription.RunAsync(cancellationToken, allowed), time, cancellationToken,
                 start.Topic, watch.Signal.Set);
         }
         catch (StoreDamageException failure)

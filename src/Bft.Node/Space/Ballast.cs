@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 namespace Bft.Node;
 
 /// <summary>A file that keeps some space from other programs, and shrinks when the witness needs that. Thread-safe.</summary>
-internal sealed class Ballast(FileDisk disk, ILogger log, CancellationToken stopping)
+internal sealed class Ballast(FileDisk disk, ILogger log, TimeProvider time, CancellationToken stopping)
 {
     private const string Name = "ballast";
     private const string FormerName = "tiering.reserve";
@@ -14,7 +14,7 @@ internal sealed class Ballast(FileDisk disk, ILogger log, CancellationToken stop
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
 
     private readonly Lock _lock = new();
-    private readonly CauseLog _waits = new(_ => log.WaitingForRoom(), TimeProvider.System);
+    private readonly CauseLog _waits = new(_ => log.WaitingForRoom(), time);
     private long _bytes;
 
     /// <summary>Whether a write waits for room once the ballast is used up. A start fails instead.</summary>

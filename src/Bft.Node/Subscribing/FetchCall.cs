@@ -4,7 +4,7 @@ using Grpc.Core;
 namespace Bft.Node;
 
 /// <summary>Answers fetches, each in turn.</summary>
-internal sealed class FetchCall(FetchAnswers answers, RangeWriter<IFetchReply> writer)
+internal sealed class FetchCall(FetchAnswers answers, RangeWriter<IFetchReply> writer, TimeProvider time)
 {
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(10);
 
@@ -15,7 +15,7 @@ internal sealed class FetchCall(FetchAnswers answers, RangeWriter<IFetchReply> w
         {
             while (requests.Current is FetchFrame early && answers.MustWait(early))
             {
-                await Task.Delay(Poll, cancellationToken);
+                await Task.Delay(Poll, time, cancellationToken);
             }
 
             switch (requests.Current)

@@ -7,8 +7,9 @@ namespace Bft.Node;
 /// <summary>Writes what is served to one call. A slow reader stops its own call and nobody else's.</summary>
 /// <param name="writer">Of a subscription or a fetch.</param>
 /// <param name="timeout">R6: a write that makes no progress for so long ends the call.</param>
+/// <param name="time">The clock.</param>
 /// <param name="progress">Changes whenever the reader has taken part of what was written.</param>
-internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan timeout, Func<int>? progress = null)
+internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan timeout, TimeProvider time, Func<int>? progress = null)
     where T : class, IFrame
 {
     /// <summary>One write lasts at most this many timeouts, because a reader can fake its progress.</summary>
@@ -79,7 +80,7 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
         {
             for (long told = StoreBytes(), now; ; told = now)
             {
-                await read.WaitAsync(interval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await read.WaitAsync(interval, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 now = StoreBytes();
                 if (read.IsCompleted || new HeartbeatFrame { StoreBytes = (ulong)(now - told) } is not T heartbeat)
                 {
@@ -103,7 +104,7 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
             int? before = progress?.Invoke();
             try
             {
-                await written.WaitAsync(timeout);
+                await written.WaitAsync(timeout, time);
                 return;
             }
             catch (TimeoutException) when (!written.IsFaulted && timeouts < TimeoutsMax && progress?.Invoke() != before)
@@ -120,9 +121,9 @@ internal sealed class RangeWriter<T>(IServerStreamWriter<T> writer, TimeSpan tim
         {
             try
             {
-                await written.WaitAsync(timeout);
+                await written.WaitAsync(timeout, time);
                 writer.WriteOptions = Send;
-                await writer.WriteAsync(end).WaitAsync(timeout);
+                await writer.WriteAsync(end).WaitAsync(timeout, time);
             }
             catch (TimeoutException)
             {

@@ -3,7 +3,7 @@ using Bft.Wire.Frames;
 namespace Bft.Node;
 
 /// <summary>Serves one subscription: what its feed has, then waits for the topic's signal.</summary>
-internal sealed class SubscribeCall(SubscriptionFeed feed, Signal signal, TimeSpan heartbeat, RangeWriter<ISubscribeReply> writer)
+internal sealed class SubscribeCall(SubscriptionFeed feed, Signal signal, TimeSpan heartbeat, RangeWriter<ISubscribeReply> writer, TimeProvider time)
 {
     /// <summary>
     /// Serves until the first token fires, then says so. The second fires with it, or when the reader loses its right.
@@ -25,7 +25,7 @@ internal sealed class SubscribeCall(SubscriptionFeed feed, Signal signal, TimeSp
                 return;
             }
 
-            TimeSpan left = TimeSpan.FromMilliseconds(dueMs - Environment.TickCount64);
+            TimeSpan left = TimeSpan.FromMilliseconds(dueMs - time.MonotonicMs);
             if (left <= TimeSpan.Zero || (isFirstAwaited && !changed.IsCompleted))
             {
                 // Also in a busy topic, for what it says about the tips (R4).
@@ -35,7 +35,7 @@ internal sealed class SubscribeCall(SubscriptionFeed feed, Signal signal, TimeSp
             }
             else if (!served)
             {
-                await changed.WaitAsync(left, barred.CanBeCanceled ? barred : stopping)
+                await changed.WaitAsync(left, time, barred.CanBeCanceled ? barred : stopping)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
             }
         }
@@ -44,5 +44,5 @@ internal sealed class SubscribeCall(SubscriptionFeed feed, Signal signal, TimeSp
             "the witness is shutting down; resume at another witness"));
     }
 
-    private long NextHeartbeatMs() => Environment.TickCount64 + (long)Polling.PauseFor(heartbeat).TotalMilliseconds;
+    private long NextHeartbeatMs() => time.MonotonicMs + (long)Polling.PauseFor(heartbeat, time).TotalMilliseconds;
 }

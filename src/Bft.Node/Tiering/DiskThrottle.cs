@@ -6,7 +6,8 @@ namespace Bft.Node;
 /// witness fetches from them whatever it does not take from a publisher.
 /// </remarks>
 /// <param name="segmentBytes">The size of a journal segment.</param>
-internal sealed class DiskThrottle(long segmentBytes)
+/// <param name="time">The clock.</param>
+internal sealed class DiskThrottle(long segmentBytes, TimeProvider time)
 {
     /// <summary>How often <see cref="Update"/> is to be called.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
@@ -65,7 +66,7 @@ internal sealed class DiskThrottle(long segmentBytes)
     {
         while (!IsOpen)
         {
-            await Task.Delay(Pause, cancellationToken);
+            await Task.Delay(Pause, time, cancellationToken);
         }
 
         Take(bytes);

@@ -1,23 +1,24 @@
-using System.Diagnostics;
 using System.Security.Cryptography;
 using Bft.Storage;
+using Bft.Wire.Dialing;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
 /// <summary>Runs the mover and the audit, and tries again after a failure.</summary>
-internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger log)
+internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger log, TimeProvider time)
 {
     private const long TrialSegments = 1L << 32;
 
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(4);
+    private static readonly Backoff AfterFailure = new(FirstMs: 250, MaxMs: 4_000);
     private static readonly TimeSpan AuditInterval = TimeSpan.FromHours(1);
     private static readonly TimeSpan AuditPauseMin = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan MissingPause = TimeSpan.FromSeconds(15);
 
-    private readonly Stopwatch _clock = Stopwatch.StartNew();
-    private readonly CauseLog _failures = new(log.StoreFailing, TimeProvider.System);
+    private readonly long _origin = time.GetTimestamp();
+    private readonly CauseLog _failures = new(log.StoreFailing, time);
+    private (long, long, TierPlan, TierManifest)? _done; // the state in which the last look found no work
     private TimeSpan _auditDue;
     private TimeSpan _auditAllowed;
     private long _damagesSeen;
@@ -36,7 +37,7 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
 
     /// <summary>How long the last step that moved something took, or the running one if that is longer.</summary>
     public TimeSpan StepTime => TimeSpan.FromTicks(Math.Max(
-        Volatile.Read(ref _stepTicks), Volatile.Read(ref _stepBegun) is > 0 and long begun ? _clock.Elapsed.Ticks - begun : 0));
+        Volatile.Read(ref _stepTicks), Volatile.Read(ref _stepBegun) is > 0 and long begun ? Elapsed.Ticks - begun : 0));
 
     /// <summary>Has the store checked soon. An idle mover would notice a failure only at the hourly audit.</summary>
     public void CheckStore() => _isAuditWanted = true;
@@ -48,33 +49,18 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
         Task.Factory.StartNew(
             () => Run(journal, store, core, stopping), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
+    private TimeSpan Elapsed => time.GetElapsedTime(_origin);
+
     private void Run(Journal journal, BatchStore store, CoreMailbox core, CancellationToken stopping)
     {
         using StoreWaiting waiting = StoreWaiting.Allow();
         TierAudit audit = new(tier, mover, store);
-        (long, long, TierPlan, TierManifest)? done = null;
-        for (TimeSpan pause = TimeSpan.Zero; !stopping.WaitHandle.WaitOne(pause);)
+        Retry retry = new(AfterFailure, time) { When = IsPassing, OnFailed = OnFailed };
+        try
         {
-            try
+            for (TimeSpan pause = TimeSpan.Zero; !stopping.WaitHandle.WaitOne(pause);)
             {
-                (long, long, TierPlan, TierManifest) state = (journal.DurableSegment, tier.LocalBytes, tier.Plan, tier.Manifest);
-                _isIdle = state == done;
-                done = _isIdle || !Step() ? state : null;
-                if (Volatile.Read(ref _reloads) is var reloads && reloads != _checkedReloads)
-                {
-                    // Uploads wait meanwhile, so a backlog can grow.
-                    _isIdle = false;
-                    TryRights();
-                    (_checkedReloads, _isAuditWanted) = (reloads, true);
-                    log.SecretsAccepted(tier.Options.Store.Location);
-                }
-
-                if (IsAuditDue(store))
-                {
-                    Audit(audit, store, core);
-                }
-
-                pause = done is null ? TimeSpan.Zero : Poll;
+                pause = retry.Run(() => Look(journal, store, core, audit), stopping) ? TimeSpan.Zero : Poll;
                 if (_isFailing)
                 {
                     _isFailing = false;
@@ -82,17 +68,44 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
                     log.StoreRecovered(tier.Options.Store.Location);
                 }
             }
-            catch (Exception failure) when (failure is ObjectStoreException or DiskException)
-            {
-                done = null;
-                pause = TimeSpan.FromTicks(Math.Clamp(2 * pause.Ticks, 5 * Poll.Ticks, RetryMax.Ticks));
-                if (!stopping.IsCancellationRequested)
-                {
-                    _isFailing = true;
-                    _failures.Report(failure.Message);
-                }
-            }
         }
+        catch (Exception failure) when (stopping.IsCancellationRequested && (IsPassing(failure) || failure is OperationCanceledException))
+        {
+            // The stop has ended a request, or the pause after a failure.
+        }
+    }
+
+    private static bool IsPassing(Exception failure) => failure is ObjectStoreException or DiskException;
+
+    private void OnFailed(Exception failure)
+    {
+        _done = null;
+        _isFailing = true;
+        _failures.Report(failure.Message);
+    }
+
+    /// <summary>Does what is due, and returns whether there may be more to move.</summary>
+    private bool Look(Journal journal, BatchStore store, CoreMailbox core, TierAudit audit)
+    {
+        (long, long, TierPlan, TierManifest) state = (journal.DurableSegment, tier.LocalBytes, tier.Plan, tier.Manifest);
+        _isIdle = state == _done;
+        _done = _isIdle || !Step() ? state : null;
+        if (Volatile.Read(ref _reloads) is var reloads && reloads != _checkedReloads)
+        {
+            // Uploads wait meanwhile, so a backlog can grow.
+            _isIdle = false;
+            TryRights();
+            _checkedReloads = reloads;
+            _isAuditWanted = true;
+            log.SecretsAccepted(tier.Options.Store.Location);
+        }
+
+        if (IsAuditDue(store))
+        {
+            Audit(audit, store, core);
+        }
+
+        return _done is null;
     }
 
     /// <summary>Reads, lists, writes and deletes once, because the operator revokes the old key afterwards.</summary>
@@ -110,12 +123,12 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
 
     private bool Step()
     {
-        long begun = _clock.Elapsed.Ticks;
+        long begun = Elapsed.Ticks;
         Volatile.Write(ref _stepBegun, begun);
         try
         {
             bool hasWorked = mover.Step();
-            Volatile.Write(ref _stepTicks, hasWorked ? _clock.Elapsed.Ticks - begun : _stepTicks);
+            Volatile.Write(ref _stepTicks, hasWorked ? Elapsed.Ticks - begun : _stepTicks);
             return hasWorked;
         }
         finally
@@ -126,12 +139,12 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
 
     /// <summary>A reader that meets damage finds one record. The audit finds the rest of a missing object.</summary>
     private bool IsAuditDue(BatchStore store) =>
-        _clock.Elapsed >= _auditDue
-        || (_clock.Elapsed >= _auditAllowed && (_isAuditWanted || store.Damages.Mended + store.Damages.Count != _damagesSeen));
+        Elapsed >= _auditDue
+        || (Elapsed >= _auditAllowed && (_isAuditWanted || store.Damages.Mended + store.Damages.Count != _damagesSeen));
 
     private void Audit(TierAudit audit, BatchStore store, CoreMailbox core)
     {
-        TimeSpan begun = _clock.Elapsed;
+        TimeSpan begun = Elapsed;
 
         // Uploads wait meanwhile, so a backlog can grow.
         _isIdle = false;
@@ -144,9 +157,9 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
         }
 
         (_damagesSeen, _isAuditWanted) = (damages, false);
-        _auditAllowed = _clock.Elapsed + AuditPauseMin + (10 * (_clock.Elapsed - begun));
+        _auditAllowed = Elapsed + AuditPauseMin + (10 * (Elapsed - begun));
 
         // A missing object may come back, as when a bucket is being restored, and the peers may lack it too.
-        _auditDue = tier.HasMissing ? _auditAllowed + MissingPause : _clock.Elapsed + AuditInterval;
+        _auditDue = tier.HasMissing ? _auditAllowed + MissingPause : Elapsed + AuditInterval;
     }
 }

@@ -18,6 +18,7 @@ internal sealed class Tiering : IDisposable
     private readonly string _directory;
     private readonly MoverThread _thread;
     private readonly ILogger _log;
+    private readonly TimeProvider _time;
     private readonly CauseLog _readFailures;
     private volatile bool _isBehind;
     private volatile bool _isUnreadable;
@@ -27,24 +28,25 @@ internal sealed class Tiering : IDisposable
         TieringFile settings = TieringFile.Load(options.TieringFile!);
         Reload = new TieringReload(settings, Apply, log);
         (_directory, _log) = (options.DataDirectory, log);
+        _time = options.Time;
         _stop = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        _readFailures = new CauseLog(log.StoreReadFailed, TimeProvider.System);
-        _store = new S3ObjectStore(settings, StoreCredentials.Of(settings), _stop.Token);
+        _readFailures = new CauseLog(log.StoreReadFailed, _time);
+        _store = new S3ObjectStore(settings, StoreCredentials.Of(settings), _stop.Token) { Time = _time };
         SegmentBytes = Math.Min(options.Edge.JournalSegmentBytes, settings.LocalBytes / 8);
         string owner = OwnerOf(identity.Index, identity.Committee);
-        WaitingReads reads = new(() => _store.BytesRead, TimeSpan.FromSeconds(S3ObjectStore.StallSeconds));
+        WaitingReads reads = new(() => _store.BytesRead, TimeSpan.FromSeconds(S3ObjectStore.StallSeconds), _time);
         Tier = new SegmentTier(disk, new TierOptions(
             _store, settings.LocalBytes, owner, RandomNumberGenerator.GetHexString(16, lowercase: true), reads.RunAsync)
         {
             ReadFailed = OnReadFailed,
         });
-        Throttle = new DiskThrottle(SegmentBytes);
+        Throttle = new DiskThrottle(SegmentBytes, _time);
         SegmentMover mover = new(Tier, SegmentBytes)
         {
             FoundEarlierFolder = folder => log.EarlierObjects(folder, _store.Location),
-            DeletionRefused = new CauseLog(log.DeletionRefused, TimeProvider.System).Report,
+            DeletionRefused = new CauseLog(log.DeletionRefused, _time).Report,
         };
-        _thread = new MoverThread(Tier, mover, log);
+        _thread = new MoverThread(Tier, mover, log, _time);
     }
 
     public SegmentTier Tier { get; }
@@ -88,7 +90,7 @@ internal sealed class Tiering : IDisposable
 
             if (tiering is not null)
             {
-                TieringOff.BringBack(tiering.Tier, tiering.FreeBytes, log);
+                TieringOff.BringBack(tiering.Tier, tiering.FreeBytes, options.Time, log);
             }
 
             TieringOff.Finish(disk, log);
@@ -141,7 +143,7 @@ internal sealed class Tiering : IDisposable
     {
         try
         {
-            await PrefixOwner.CheckAsync(Tier).WaitAsync(OwnerTimeout, CancellationToken.None);
+            await PrefixOwner.CheckAsync(Tier).WaitAsync(OwnerTimeout, _time, CancellationToken.None);
         }
         catch (Exception failure) when (failure is TimeoutException or ObjectStoreException and not ForeignStoreException)
         {
@@ -170,7 +172,7 @@ internal sealed class Tiering : IDisposable
     /// <summary>Uploads and listings can work while reads fail, as for objects that were moved to an archive.</summary>
     private async Task WatchReadsAsync()
     {
-        using PeriodicTimer timer = new(ReadCheckInterval);
+        using PeriodicTimer timer = new(ReadCheckInterval, _time);
         while (await timer.WaitForNextTickAsync(_stop.Token))
         {
             _isUnreadable = await Tier.IsUnreadableAsync();
@@ -179,9 +181,9 @@ internal sealed class Tiering : IDisposable
 
     private async Task WatchDiskAsync(DiskSpace space)
     {
-        CauseLog throttling = new(_ => _log.Throttling(FreeBytes >> 20), TimeProvider.System);
+        CauseLog throttling = new(_ => _log.Throttling(FreeBytes >> 20), _time);
         bool wasFailing = false;
-        using PeriodicTimer timer = new(DiskThrottle.Interval);
+        using PeriodicTimer timer = new(DiskThrottle.Interval, _time);
         for (long tick = 0; await timer.WaitForNextTickAsync(_stop.Token); tick++)
         {
             // Measuring the whole directory ten times a second is worth its cost only on a nearly full disk.

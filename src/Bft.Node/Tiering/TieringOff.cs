@@ -1,7 +1,6 @@
 using Bft.Storage;
+using Bft.Wire.Dialing;
 using Microsoft.Extensions.Logging;
-using Polly;
-using Polly.Retry;
 
 namespace Bft.Node;
 
@@ -11,17 +10,11 @@ internal static class TieringOff
     private const long SpareBytes = 256L << 20;
 
     /// <summary>The SDK repeats a request, but not a download that is cut half-way.</summary>
-    private static readonly ResiliencePipeline Retrying = new ResiliencePipelineBuilder()
-        .AddRetry(new RetryStrategyOptions
-        {
-            Delay = TimeSpan.FromMilliseconds(250),
-            ShouldHandle = new PredicateBuilder().Handle<ObjectStoreException>(failure => failure is not StoreRefusedException),
-        })
-        .Build();
+    private static readonly Backoff Downloading = new(FirstMs: 250, MaxMs: 500, RetriesMax: 3);
 
     /// <summary>Downloads every evicted segment. An interrupted download goes on at the next start.</summary>
     /// <exception cref="NodeFailure">The disk is too small, or the store failed.</exception>
-    public static void BringBack(SegmentTier tier, long freeBytes, ILogger log)
+    public static void BringBack(SegmentTier tier, long freeBytes, TimeProvider time, ILogger log)
     {
         long[] segments = [.. tier.Evicted];
         if (segments.Length == 0)
@@ -49,10 +42,11 @@ internal static class TieringOff
                     + "until the witness has repaired them from its peers.");
             }
 
+            Retry retry = new(Downloading, time) { When = failure => failure is ObjectStoreException and not StoreRefusedException };
             foreach ((int index, long segment) in segments.Index())
             {
                 log.BringingBack(index + 1, segments.Length);
-                if (!Retrying.Execute(() => SegmentTransfer.TryDownload(tier, segment, orEmpty: true)))
+                if (!retry.Run(() => SegmentTransfer.TryDownload(tier, segment, orEmpty: true)))
                 {
                     log.ObjectMissing(tier.Manifest.KeyOf(segment));
                 }

@@ -5,8 +5,9 @@ namespace Bft.Node;
 /// <summary>Runs the reads that wait for the object store on a few threads of their own, and never on the thread pool.</summary>
 /// <param name="progress">Changes while the store sends data.</param>
 /// <param name="queueTimeout">How long a read waits for a thread while the store sends nothing.</param>
+/// <param name="time">The clock.</param>
 #pragma warning disable CA1001 // A semaphore holds nothing unless its wait handle is used.
-internal sealed class WaitingReads(Func<long> progress, TimeSpan queueTimeout)
+internal sealed class WaitingReads(Func<long> progress, TimeSpan queueTimeout, TimeProvider time)
 #pragma warning restore CA1001
 {
     public const int ThreadsMax = 8;
@@ -21,7 +22,7 @@ internal sealed class WaitingReads(Func<long> progress, TimeSpan queueTimeout)
         Task permit = _threads.WaitAsync(leave.Token);
         for (long before = -1, now; !permit.IsCompleted && (now = progress()) != before; before = now)
         {
-            await permit.WaitAsync(queueTimeout, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await permit.WaitAsync(queueTimeout, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         await leave.CancelAsync();

@@ -36,7 +36,7 @@ public static class FileTurn
                 return file;
             }
 
-            await Task.Delay(RetryMs, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(RetryMs), TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -59,7 +59,7 @@ public static class FileTurn
     {
         while (!LinuxPlatform.TryTakeTurn(file))
         {
-            await Task.Delay(RetryMs, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(RetryMs), TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
 }

@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace Bft.Storage;
 
 /// <summary>How long flushes of files (fdatasync) took since the process began: what says first that a disk is too slow. Thread-safe.</summary>
@@ -7,7 +5,7 @@ namespace Bft.Storage;
 public sealed class FlushTimes
 {
     private readonly long[] _counts = new long[BoundMs.Count + 1];
-    private long _stopwatchTicks;
+    private long _ticks;
 
     /// <summary>Each count is of flushes that took at most so long, and longer than the bound before; one more is of all that took longer. Unit: milliseconds.</summary>
     public static IReadOnlyList<int> BoundMs { get; } = [.. Enumerable.Range(0, 14).Select(power => 1 << power)];
@@ -22,12 +20,12 @@ public sealed class FlushTimes
 #pragma warning restore CA1003, MA0046
 
     /// <summary>Of all together.</summary>
-    public TimeSpan Total => Stopwatch.GetElapsedTime(0, Interlocked.Read(ref _stopwatchTicks));
+    public TimeSpan Total => TimeProvider.System.GetElapsedTime(0, Interlocked.Read(ref _ticks));
 
-    /// <param name="stopwatchTicks">How long one took.</param>
-    internal void Add(long stopwatchTicks)
+    /// <param name="ticks">How long one took.</param>
+    internal void Add(long ticks)
     {
-        double took = Stopwatch.GetElapsedTime(0, stopwatchTicks).TotalMilliseconds;
+        double took = TimeProvider.System.GetElapsedTime(0, ticks).TotalMilliseconds;
         int bucket = 0;
         while (bucket < BoundMs.Count && took > BoundMs[bucket])
         {
@@ -35,7 +33,7 @@ public sealed class FlushTimes
         }
 
         Interlocked.Increment(ref _counts[bucket]);
-        Interlocked.Add(ref _stopwatchTicks, stopwatchTicks);
+        Interlocked.Add(ref _ticks, ticks);
         Flushed?.Invoke(TimeSpan.FromMilliseconds(took));
     }
 }

@@ -49,6 +49,6 @@ internal static class KeyGenerator
 
         request.CertificateExtensions.Add(names.Build());
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: false, hasPathLengthConstraint: false, 0, critical: true));
-        return request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), NoEnd);
+        return request.CreateSelfSigned(TimeProvider.System.GetUtcNow().AddDays(-1), NoEnd);
     }
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Microsoft.Win32.SafeHandles;
 
 namespace Bft.Storage;
@@ -65,9 +64,9 @@ internal abstract class OpenFile(string path, SafeFileHandle handle) : IDiskFile
 
     public void Flush()
     {
-        long begun = Stopwatch.GetTimestamp();
+        long begun = TimeProvider.System.GetTimestamp();
         FlushToDisk();
-        FileDisk.Flushes.Add(Stopwatch.GetTimestamp() - begun);
+        FileDisk.Flushes.Add(TimeProvider.System.GetTimestamp() - begun);
     }
 
     public virtual void Forget(long offset, long length)

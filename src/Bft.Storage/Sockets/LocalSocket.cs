@@ -16,7 +16,7 @@ public sealed class LocalSocket(string path, Action<string> passOver)
 
     public string Path => path;
 
-    internal TimeProvider Clock { get; init; } = TimeProvider.System;
+    internal TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>Whether it is worth dialling. A file that was dialled in vain is passed over until there is another in its place.</summary>
     /// <remarks>Always false on the portable implementation, which cannot check who listens.</remarks>
@@ -78,7 +78,7 @@ public sealed class LocalSocket(string path, Action<string> passOver)
                 throw;
             }
 
-            if ((Clock.GetUtcNow().UtcTicks - made) is long age && Math.Abs(age) > Youth.Ticks)
+            if ((Time.GetUtcNow().UtcTicks - made) is long age && Math.Abs(age) > Youth.Ticks)
             {
                 Volatile.Write(ref _refused, made);
             }

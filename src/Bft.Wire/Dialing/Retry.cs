@@ -34,5 +34,5 @@ internal sealed class Retry(Backoff backoff, TimeProvider time)
         Pipeline.ExecuteAsync(token => new ValueTask<T>(call(token)), cancellationToken).AsTask();
 
     /// <summary>Blocks the thread between the tries.</summary>
-    public T Run<T>(Func<T> call) => Pipeline.Execute(call);
+    public T Run<T>(Func<T> call, CancellationToken cancellationToken = default) => Pipeline.Execute(_ => call(), cancellationToken);
 }

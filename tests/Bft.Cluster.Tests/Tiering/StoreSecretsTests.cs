@@ -5,6 +5,7 @@ using Bft.Cluster.Tests.Support;
 using Bft.Configuration;
 using Bft.Node;
 using Bft.Storage;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Bft.Cluster.Tests.Tiering;
 
@@ -82,7 +83,7 @@ public sealed class StoreSecretsTests
     public async Task A_role_is_renewed_with_the_newest_token_and_outlasts_a_short_outage_of_the_token_service()
     {
         await using MockStore mock = await MockStore.StartedAsync();
-        AdvancedTime time = new();
+        FakeTimeProvider time = new(DateTimeOffset.UtcNow);
         WebIdentityRole role = new(new TieringFile("history", 0), "arn:aws:iam::1:role/history", mock.Write("token", "old"), mock.Endpoint)
         {
             Time = time,
@@ -91,9 +92,9 @@ public sealed class StoreSecretsTests
         await store.ListAsync("", null);
 
         mock.Refuse((request, _) => request.Method == "POST" ? "400 IDPCommunicationError" : null);
-        time.Ahead = TimeSpan.FromMinutes(40);
+        time.SetUtcNow(time.Start + TimeSpan.FromMinutes(40));
         await store.ListAsync("", null);
-        time.Ahead = TimeSpan.FromMinutes(61);
+        time.SetUtcNow(time.Start + TimeSpan.FromMinutes(61));
         await Assert.ThrowsAsync<ObjectStoreException>(() => store.ListAsync("", null));
 
         mock.Write("token", "new");
@@ -106,7 +107,7 @@ public sealed class StoreSecretsTests
     public async Task A_role_outlasts_a_reload_and_is_renewed_when_the_store_rejects_it()
     {
         await using MockStore mock = await MockStore.StartedAsync();
-        AdvancedTime time = new();
+        FakeTimeProvider time = new(DateTimeOffset.UtcNow);
         WebIdentityRole NewRole(string token) =>
             new(new TieringFile("history", 0), "arn:aws:iam::1:role/history", mock.Write("token", token), mock.Endpoint) { Time = time };
         using S3ObjectStore store = mock.Connect(NewRole("old"));
@@ -117,7 +118,7 @@ public sealed class StoreSecretsTests
         Assert.Equal("key-of-old", mock.Key);
 
         mock.Refuse((request, _) => request.Method != "POST" && mock.Key == "key-of-old" ? "400 ExpiredToken" : null);
-        time.Ahead = TimeSpan.FromSeconds(11);
+        time.SetUtcNow(time.Start + TimeSpan.FromSeconds(11));
         await Assert.ThrowsAnyAsync<ObjectStoreException>(() => store.ListAsync("", null));
         await Record.ExceptionAsync(() => store.ListAsync("", null));
         await Wait.UntilAsync(() => mock.Key == "key-of-new", "the role is renewed", () => mock.Key);
@@ -127,7 +128,7 @@ public sealed class StoreSecretsTests
     public async Task A_missing_token_is_named_although_the_old_credentials_look_valid()
     {
         await using MockStore mock = await MockStore.StartedAsync();
-        AdvancedTime time = new();
+        FakeTimeProvider time = new(DateTimeOffset.UtcNow);
         string token = mock.Write("token", "old");
         WebIdentityRole NewRole() => new(new TieringFile("history", 0), "arn:aws:iam::1:role/history", token, mock.Endpoint) { Time = time };
         using S3ObjectStore store = mock.Connect(NewRole());
@@ -135,7 +136,7 @@ public sealed class StoreSecretsTests
 
         File.Delete(token);
         mock.Refuse((_, _) => "400 ExpiredToken");
-        time.Ahead = TimeSpan.FromSeconds(11);
+        time.SetUtcNow(time.Start + TimeSpan.FromSeconds(11));
 
         TieringFile settings = TieringFile.Load(mock.WriteSettings(more: ""));
         Assert.Throws<ClusterFileException>(() => store.Reload(settings, NewRole()));
@@ -170,12 +171,5 @@ public sealed class StoreSecretsTests
         names.AddIpAddress(IPAddress.Loopback);
         request.CertificateExtensions.Add(names.Build());
         return request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
-    }
-
-    private sealed class AdvancedTime : TimeProvider
-    {
-        public TimeSpan Ahead { get; set; }
-
-        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Ahead;
     }
 }

@@ -4,6 +4,7 @@ using System.Text;
 using Amazon.Runtime;
 using Bft.Node;
 using Bft.Storage;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Bft.Cluster.Tests.Tiering;
 
@@ -11,7 +12,7 @@ namespace Bft.Cluster.Tests.Tiering;
 public sealed class StoreTimeoutTests : IDisposable
 {
     private readonly Socket _listener = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly S3ObjectStore _store;
 
     public StoreTimeoutTests()
@@ -44,7 +45,7 @@ public sealed class StoreTimeoutTests : IDisposable
         for (int second = 0; second < content.Length / piece.Length; second++)
         {
             await line.ReadExactlyAsync(piece, ProcessCluster.Deadline);
-            _time.PassSecond();
+            _time.Advance(TimeSpan.FromSeconds(1));
         }
 
         await SendAsync(line, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
@@ -63,7 +64,7 @@ public sealed class StoreTimeoutTests : IDisposable
 
         foreach (char[] piece in body.Chunk(1000))
         {
-            _time.PassSecond();
+            _time.Advance(TimeSpan.FromSeconds(1));
             await SendAsync(line, new string(piece));
         }
 
@@ -91,7 +92,7 @@ public sealed class StoreTimeoutTests : IDisposable
         await Support.Wait.UntilAsync(
             () =>
             {
-                _time.PassSecond();
+                _time.Advance(TimeSpan.FromSeconds(1));
                 return call.IsCompleted;
             },
             "the call ends");
@@ -134,18 +135,5 @@ public sealed class StoreTimeoutTests : IDisposable
         }
 
         return line;
-    }
-
-    private sealed class ManualTime : TimeProvider
-    {
-        private volatile TimerCallback? _onSecond;
-
-        public void PassSecond() => _onSecond!(null);
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            _onSecond = callback;
-            return System.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        }
     }
 }

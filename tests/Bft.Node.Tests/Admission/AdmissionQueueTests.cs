@@ -9,6 +9,7 @@ using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Wire.Frames;
 using Grpc.Core;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Bft.Node.Tests.Admission;
 
@@ -24,7 +25,7 @@ public sealed class AdmissionQueueTests
     public AdmissionQueueTests()
     {
         _cluster = Cluster("", "");
-        _gate = new AdmissionQueue(() => _cluster, new AdmissionBound(BytesMax, BytesMax));
+        _gate = new AdmissionQueue(() => _cluster, new AdmissionBound(BytesMax, BytesMax), TimeProvider.System);
     }
 
     [Fact]
@@ -46,10 +47,10 @@ public sealed class AdmissionQueueTests
     [Fact]
     public async Task Nothing_is_admitted_until_uploads_have_freed_a_full_disk()
     {
-        DiskThrottle throttle = new(segmentBytes: 1 << 20);
+        DiskThrottle throttle = new(segmentBytes: 1 << 20, TimeProvider.System);
         throttle.Update(isBehind: true, roomBytes: 1, TimeSpan.Zero);
         throttle.Take(32 << 10);
-        AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(BytesMax, BytesMax)) { Throttle = throttle };
+        AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(BytesMax, BytesMax), TimeProvider.System) { Throttle = throttle };
 
         using AdmissionQueue.Admission admission = await admissions.AskAsync(_keys[0], new PublishCost(1, 1), null, CancellationToken.None);
 
@@ -172,7 +173,7 @@ public sealed class AdmissionQueueTests
     public async Task A_small_frame_does_not_wait_for_what_a_large_one_took_of_the_rate_of_all_but_many_of_them_do()
     {
         _cluster = Cluster("", "sharing:\n  bytesPerSecond: 1000000\n");
-        AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(10_000_000, 10_000_000)) { Clock = new StoppedClock() };
+        AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(10_000_000, 10_000_000), new FakeTimeProvider());
         using IDisposable large = await EnterAsync(admissions, _keys[0], new PublishCost(190_000, 1)); // to be paid for 90 ms
 
         AdmissionQueue.Admission[] small = new AdmissionQueue.Admission[3000];
@@ -229,7 +230,7 @@ public sealed class AdmissionQueueTests
     public async Task Who_waits_for_the_rate_of_all_goes_on_though_nobody_else_asks_and_no_turn_ends()
     {
         _cluster = Cluster("", "sharing:\n  messagesPerSecond: 50\n");
-        AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(1_000_000, 1_000_000));
+        AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(1_000_000, 1_000_000), TimeProvider.System);
 
         await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => EnterAsync(admissions, _keys[0], new PublishCost(1, 1)))).WaitAsync(Patience);
     }
@@ -238,7 +239,7 @@ public sealed class AdmissionQueueTests
     public async Task A_small_frame_of_a_call_does_not_overtake_a_large_one_before_it()
     {
         // What is large on average first, so that the last one is small.
-        AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(1, 1));
+        AdmissionQueue admissions = new(() => _cluster, new AdmissionBound(1, 1), TimeProvider.System);
         using IDisposable first = await EnterAsync(admissions, _keys[0], new PublishCost(100_000, 1)), second = await EnterAsync(admissions, _keys[0], new PublishCost(100_000, 1));
         using AdmissionQueue.Admission large = await admissions.AskAsync(_keys[1], new PublishCost(1_500_000, 1), after: null, default);
         using AdmissionQueue.Admission small = await admissions.AskAsync(_keys[1], new PublishCost(1, 1), after: large, default);
@@ -444,7 +445,7 @@ public sealed class AdmissionQueueTests
     }
 
     private void StopClock() =>
-        _gate = new AdmissionQueue(() => _cluster, new AdmissionBound(BytesMax, BytesMax)) { Clock = new StoppedClock() };
+        _gate = new AdmissionQueue(() => _cluster, new AdmissionBound(BytesMax, BytesMax), new FakeTimeProvider());
 
     /// <summary>A batch of another key than the call's.</summary>
     private BatchFrame Refused(ReadOnlyMemory<byte> body)
@@ -464,10 +465,10 @@ public sealed class AdmissionQueueTests
 
     private Task ReadAsync(int client, ScriptedReplies<IPublishRequest> frames, CancellationToken cancellationToken)
     {
-        Outbox<IPublishReply> outbox = new(1024 * 1024);
+        Outbox<IPublishReply> outbox = new(1024 * 1024, TimeProvider.System);
         BatchVerifier batches = new(_cluster.Committee.Cluster, _cluster.Limits, Ed25519.Instance);
         PublishValidator validator = new(_cluster, new BatchStore(), batches, Ed25519.Instance, _keys[client], new PendingWriteBacks(), outbox.Post);
-        ConnectionLimiter limiter = new(EdgeLimits.Default, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(EdgeLimits.Default, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         return new PublishCall(new AuthenticatedCaller(_keys[client], null, limiter), _cluster.Committee, _gate, validator, new CoreMailbox(), outbox, _memory).ReadAllAsync(frames, cancellationToken);
     }
 
@@ -510,13 +511,5 @@ public sealed class AdmissionQueueTests
         seed[0] = (byte)number;
         using Ed25519Signer signer = new(seed);
         return signer.PublicKey;
-    }
-
-    private sealed class StoppedClock : TimeProvider
-    {
-        public override long GetTimestamp() => TimestampFrequency;
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            base.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 }

@@ -33,7 +33,7 @@ public sealed class WitnessCoreTests
         using StoringWitness witness = new(cluster, new SimulatedDisk());
         AckTimes acks = new();
         CoreMailbox mailbox = new();
-        WitnessCore core = new(new WitnessDriver(witness.Role, witness.Journal, witness.Store, acks), mailbox);
+        WitnessCore core = new(new WitnessDriver(witness.Role, witness.Journal, witness.Store, acks), mailbox, TimeProvider.System);
         Run run = new(2);
         core.Start(run, isMemoryLost: false);
         for (int peer = 1; peer < CommitteeSize.Min; peer++)

@@ -132,7 +132,7 @@ public sealed class WitnessDriverTests : IDisposable
             (new InquiryInput(_stream.Header.Topic, publisher, (_, _) => { }), true),
         ])
         {
-            AdmissionQueue admissions = new(() => cluster, new AdmissionBound(1_000_000, 1_000_000));
+            AdmissionQueue admissions = new(() => cluster, new AdmissionBound(1_000_000, 1_000_000), TimeProvider.System);
             question.Grant = await admissions.AskAsync(publisher, new PublishCost(1, 1), after: null, default);
             _driver.Apply(question);
 

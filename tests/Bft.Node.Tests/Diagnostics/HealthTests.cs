@@ -20,7 +20,7 @@ public sealed class HealthTests
         using TestDisk disk = new(cluster.DataDirectory(1));
         RunningWitness witness = await cluster.StartAsync(1, options => options with { Disk = _ => disk });
         using NodeIdentity identity = NodeIdentity.Load(cluster.OptionsOf(0));
-        using PeerChannel channel = new PeerDialer(identity, EdgeLimits.Default, new NodeLog(TextWriter.Null, identity.Index)).ChannelTo(new WitnessIndex(1));
+        using PeerChannel channel = new PeerDialer(identity, EdgeLimits.Default, new NodeLog(TextWriter.Null, identity.Index), TimeProvider.System).ChannelTo(new WitnessIndex(1));
         HealthClient client = new(channel.Calls);
         Assert.Equal(ServingStatus.Serving, await StatusOfAsync(client, ""));
 
@@ -59,7 +59,7 @@ public sealed class HealthTests
         await using LocalCluster cluster = new();
         await cluster.StartAsync(1);
         using NodeIdentity identity = NodeIdentity.Load(cluster.OptionsOf(0));
-        using PeerChannel channel = new PeerDialer(identity, EdgeLimits.Default, new NodeLog(TextWriter.Null, identity.Index)).ChannelTo(new WitnessIndex(1));
+        using PeerChannel channel = new PeerDialer(identity, EdgeLimits.Default, new NodeLog(TextWriter.Null, identity.Index), TimeProvider.System).ChannelTo(new WitnessIndex(1));
         HealthClient client = new(channel.Calls);
         Assert.Equal((ServingStatus.Serving, ServingStatus.NotServing), (await StatusOfAsync(client, ""), await StatusOfAsync(client, WitnessServiceBase.Name)));
 

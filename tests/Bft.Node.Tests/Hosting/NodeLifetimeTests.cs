@@ -10,7 +10,7 @@ public sealed class NodeLifetimeTests : IDisposable
     private readonly StringWriter _log = new();
     private readonly NodeLifetime _lifetime;
 
-    public NodeLifetimeTests() => _lifetime = new NodeLifetime(new NodeLog(_log, new WitnessIndex(2)));
+    public NodeLifetimeTests() => _lifetime = new NodeLifetime(new NodeLog(_log, new WitnessIndex(2)), TimeProvider.System);
 
     public void Dispose() => _lifetime.Dispose();
 

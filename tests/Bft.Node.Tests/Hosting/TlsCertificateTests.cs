@@ -33,7 +33,7 @@ public sealed class TlsCertificateTests
 
         await cluster.StartAsync(1);
         using NodeIdentity peer = NodeIdentity.Load(cluster.OptionsOf(0));
-        using PeerChannel channel = new PeerDialer(peer, EdgeLimits.Default, new NodeLog(TextWriter.Null, peer.Index)).ChannelTo(new WitnessIndex(1));
+        using PeerChannel channel = new PeerDialer(peer, EdgeLimits.Default, new NodeLog(TextWriter.Null, peer.Index), TimeProvider.System).ChannelTo(new WitnessIndex(1));
         await new Health.HealthClient(channel.Calls).CheckAsync(new HealthCheckRequest());
 
         Assert.False(web.Pending());

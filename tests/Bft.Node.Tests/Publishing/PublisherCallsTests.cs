@@ -7,7 +7,7 @@ namespace Bft.Node.Tests.Publishing;
 
 public sealed class PublisherCallsTests : IDisposable
 {
-    private readonly PublisherCalls _calls = new(EdgeLimits.Default with { OutboxBytesMax = 1_000_000, OutboxBytesPerIdentityMax = 200_000 });
+    private readonly PublisherCalls _calls = new(EdgeLimits.Default with { OutboxBytesMax = 1_000_000, OutboxBytesPerIdentityMax = 200_000 }, TimeProvider.System);
     private readonly TestCluster _cluster = new();
     private readonly StreamHeader _stream;
     private readonly PublicKey _publisher;

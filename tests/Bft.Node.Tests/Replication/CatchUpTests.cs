@@ -42,7 +42,7 @@ public sealed class CatchUpTests : IAsyncDisposable
         using TcpListener silent = new(IPAddress.Loopback, _cluster.File.Witnesses[1].Address.Port);
         silent.Start();
         EdgeLimits limits = EdgeLimits.Default with { HelloTimeout = isGivenUp ? TimeSpan.FromHours(1) : TimeSpan.FromMilliseconds(100) };
-        PeerDialer dialer = new(_identity, limits, _log);
+        PeerDialer dialer = new(_identity, limits, _log, TimeProvider.System);
         using CatchUp catchUp = new(_identity, dialer, FetchesOf(dialer, limits), _core, limits, _log, CancellationToken.None);
         NodeOutputs outputs = new(null!, null!, null!, catchUp, null!, null!, _log); // fetches alone
         outputs.Fetch(Order);
@@ -64,7 +64,7 @@ public sealed class CatchUpTests : IAsyncDisposable
         using TcpListener silent = new(IPAddress.Loopback, _cluster.File.Witnesses[1].Address.Port);
         silent.Start();
         EdgeLimits limits = EdgeLimits.Default with { HelloTimeout = TimeSpan.FromHours(1) };
-        PeerDialer dialer = new(_identity, limits, _log);
+        PeerDialer dialer = new(_identity, limits, _log, TimeProvider.System);
         RepairFetches repairs = new(_identity, new BatchStore(), dialer, FetchesOf(dialer, limits), _core, _log, CancellationToken.None);
         NodeOutputs outputs = new(null!, null!, null!, null!, repairs, null!, _log); // repairs alone
         RepairOrder order = new(Order.Stream, Sequence.Zero, Sequence.Zero, IsCertificate: false, WithBodies: true, Order.Peer, Id: 0);
@@ -83,7 +83,7 @@ public sealed class CatchUpTests : IAsyncDisposable
     public async Task W8_a_peer_that_sends_what_does_not_hold_is_asked_no_further()
     {
         await _cluster.StartAsync(1);
-        PeerDialer dialer = new(_identity, EdgeLimits.Default, _log);
+        PeerDialer dialer = new(_identity, EdgeLimits.Default, _log, TimeProvider.System);
         using PeerChannel channel = dialer.ChannelTo(Order.Peer);
 
         RpcException ended = await Assert.ThrowsAsync<RpcException>(() => FetchesOf(dialer, EdgeLimits.Default).RunAsync(channel, new Taking(ValidatedFrame.Lied(RejectReason.Malformed)), CancellationToken.None));
@@ -96,11 +96,11 @@ public sealed class CatchUpTests : IAsyncDisposable
     public async Task C3_what_a_fetch_brings_counts_among_all_that_peers_have_under_way_until_the_core_is_done_with_it()
     {
         await _cluster.StartAsync(1);
-        PeerDialer dialer = new(_identity, EdgeLimits.Default, _log);
+        PeerDialer dialer = new(_identity, EdgeLimits.Default, _log, TimeProvider.System);
         using PeerChannel channel = dialer.ChannelTo(Order.Peer);
         ByteBudget all = new(1);
 
-        await new PeerFetches(dialer, _core, all, EdgeLimits.Default).RunAsync(channel, new Taking(ValidatedFrame.Of(new PeerConnectedInput(Order.Peer))), CancellationToken.None);
+        await new PeerFetches(dialer, _core, all, EdgeLimits.Default, TimeProvider.System).RunAsync(channel, new Taking(ValidatedFrame.Of(new PeerConnectedInput(Order.Peer))), CancellationToken.None);
 
         Task<IDisposable> next = all.TakeAsync(1, CancellationToken.None).AsTask();
         Assert.False(next.IsCompleted);
@@ -114,11 +114,11 @@ public sealed class CatchUpTests : IAsyncDisposable
     public async Task S4_what_a_fetch_brings_counts_against_a_nearly_full_disk()
     {
         await _cluster.StartAsync(1);
-        PeerDialer dialer = new(_identity, EdgeLimits.Default, _log);
+        PeerDialer dialer = new(_identity, EdgeLimits.Default, _log, TimeProvider.System);
         using PeerChannel channel = dialer.ChannelTo(Order.Peer);
-        DiskThrottle throttle = new(segmentBytes: 1 << 20);
+        DiskThrottle throttle = new(segmentBytes: 1 << 20, TimeProvider.System);
         throttle.Update(isBehind: true, roomBytes: 4 << 20, TimeSpan.Zero);
-        PeerFetches fetches = new(dialer, _core, new ByteBudget(long.MaxValue), EdgeLimits.Default) { Throttle = throttle };
+        PeerFetches fetches = new(dialer, _core, new ByteBudget(long.MaxValue), EdgeLimits.Default, TimeProvider.System) { Throttle = throttle };
         Taking Batch() => new(ValidatedFrame.Of(new PeerConnectedInput(Order.Peer) { Bytes = 1 << 20 }));
 
         await fetches.RunAsync(channel, Batch(), CancellationToken.None);
@@ -129,7 +129,7 @@ public sealed class CatchUpTests : IAsyncDisposable
         await next.WaitAsync(LocalCluster.Patience);
     }
 
-    private PeerFetches FetchesOf(PeerDialer dialer, EdgeLimits limits) => new(dialer, _core, new ByteBudget(long.MaxValue), limits);
+    private PeerFetches FetchesOf(PeerDialer dialer, EdgeLimits limits) => new(dialer, _core, new ByteBudget(long.MaxValue), limits, TimeProvider.System);
 
     /// <summary>Takes whatever comes first for the same, and wants no more.</summary>
     private sealed class Taking(ValidatedFrame taken) : IFetchValidator
@@ -151,7 +151,7 @@ public sealed class CatchUpTests : IAsyncDisposable
         using TcpListener silent = new(IPAddress.Loopback, _cluster.File.Witnesses[1].Address.Port);
         silent.Start();
         EdgeLimits limits = EdgeLimits.Default with { HelloTimeout = TimeSpan.FromMilliseconds(100) };
-        PeerDialer dialer = new(_identity, limits, _log);
+        PeerDialer dialer = new(_identity, limits, _log, TimeProvider.System);
         using CatchUp catchUp = new(_identity, dialer, FetchesOf(dialer, limits), _core, limits, _log, CancellationToken.None);
         catchUp.Start(Order);
         List<CoreInput> inputs = [];

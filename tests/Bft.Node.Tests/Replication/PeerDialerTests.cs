@@ -21,7 +21,7 @@ public sealed class PeerDialerTests : IAsyncDisposable
     public PeerDialerTests()
     {
         _identity = NodeIdentity.Load(_cluster.OptionsOf(0));
-        _dialer = new PeerDialer(_identity, EdgeLimits.Default, new NodeLog(TextWriter.Null, _identity.Index));
+        _dialer = new PeerDialer(_identity, EdgeLimits.Default, new NodeLog(TextWriter.Null, _identity.Index), TimeProvider.System);
     }
 
     public async ValueTask DisposeAsync()

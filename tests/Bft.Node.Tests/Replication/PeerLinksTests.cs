@@ -24,8 +24,8 @@ public sealed class PeerLinksTests : IAsyncLifetime
     public PeerLinksTests()
     {
         _identity = NodeIdentity.Load(_cluster.OptionsOf(0));
-        PeerDialer dialer = new(_identity, Limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
-        _links = new PeerLinks(_identity, peer => new PeerLink(peer, dialer, Limits, new CoreMailbox(), new NodeLog(TextWriter.Null, _identity.Index)));
+        PeerDialer dialer = new(_identity, Limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
+        _links = new PeerLinks(_identity, peer => new PeerLink(peer, dialer, Limits, new CoreMailbox(), new NodeLog(TextWriter.Null, _identity.Index), TimeProvider.System));
         foreach (PeerLink link in _links.All)
         {
             Assert.Equal(TimeSpan.Zero, link.Allowance.Spend(Allowance.DefaultMax, 0));
@@ -102,7 +102,7 @@ public sealed class PeerLinksTests : IAsyncLifetime
         await peer.StartAsync();
         await using StringWriter log = new();
         NodeLog lines = new(log, _identity.Index);
-        PeerLink link = new(new WitnessIndex(1), new PeerDialer(_identity, Limits, lines), Limits, new CoreMailbox(), lines);
+        PeerLink link = new(new WitnessIndex(1), new PeerDialer(_identity, Limits, lines, TimeProvider.System), Limits, new CoreMailbox(), lines, TimeProvider.System);
         using CancellationTokenSource stop = new();
         Task running = link.RunAsync(stop.Token);
         for (long begun = Stopwatch.GetTimestamp(); peer.Sessions < 2; await Task.Delay(10))
@@ -140,7 +140,7 @@ public sealed class PeerLinksTests : IAsyncLifetime
         await _cluster.StartAsync(1);
         CoreMailbox core = new();
         NodeLog log = new(TextWriter.Null, _identity.Index);
-        PeerLink link = new(new WitnessIndex(1), new PeerDialer(_identity, Limits, log), Limits, core, log);
+        PeerLink link = new(new WitnessIndex(1), new PeerDialer(_identity, Limits, log, TimeProvider.System), Limits, core, log, TimeProvider.System);
         using CancellationTokenSource stop = new();
         Task running = link.RunAsync(stop.Token);
 

@@ -126,7 +126,8 @@ public sealed class ScrubThreadTests : IDisposable
         await running.WaitAsync(LocalCluster.Patience);
     }
 
-    private ScrubThread New(long bytesPerSecond, TimeSpan interval) => new(_disk, _witness.Journal.Journal, _witness.Store, _core, _place, bytesPerSecond, interval);
+    private ScrubThread New(long bytesPerSecond, TimeSpan interval) =>
+        new(_disk, _witness.Journal.Journal, _witness.Store, _core, _place, bytesPerSecond, interval, TimeProvider.System);
 
     /// <returns>The number of the file that holds the text.</returns>
     private long Damage(string text)

@@ -2,6 +2,7 @@ using System.IO.Pipelines;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Bft.Node.Tests.Server;
 
@@ -17,20 +18,19 @@ public sealed class BodyReaderTests
         bool isAuthenticated, int bytesPerSecond, int untilSecond, bool isOverdue)
     {
         EdgeLimits limits = EdgeLimits.Default;
-        ConnectionLimiter limiter = new(limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        FakeTimeProvider time = new(DateTimeOffset.MinValue);
+        ConnectionLimiter limiter = new(limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)), time);
         await using DefaultConnectionContext connection = new();
         Pipe pipe = new(new PipeOptions(pauseWriterThreshold: 0));
-        long nowMs = 0;
         BodyReader body = new(pipe.Reader, new ConnectionState(limiter, connection, limits), stream: 1)
         {
             Caller = isAuthenticated ? new PublicKey(new byte[PublicKey.Length]) : null,
-            NowMs = () => nowMs,
         };
 
         bool wasOverdue = false;
         for (int second = 1; second <= 200; second++)
         {
-            nowMs = second * 1000;
+            time.Advance(TimeSpan.FromSeconds(1));
             if (second <= untilSecond)
             {
                 await pipe.Writer.WriteAsync(new byte[bytesPerSecond]);
@@ -38,7 +38,7 @@ public sealed class BodyReaderTests
                 body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
             }
 
-            wasOverdue |= body.IsOverdue(nowMs, limits.MessagePatience);
+            wasOverdue |= body.IsOverdue(time.MonotonicMs, limits.MessagePatience);
         }
 
         Assert.Equal(isOverdue, wasOverdue);
@@ -51,10 +51,10 @@ public sealed class BodyReaderTests
     public async Task R6_a_full_line_that_moves_is_progress_and_a_burst_or_an_idle_line_is_not(
         int lineBufferBytes, int delayMs, bool isProgress)
     {
-        ConnectionLimiter limiter = new(EdgeLimits.Default, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        FakeTimeProvider time = new(DateTimeOffset.MinValue);
+        ConnectionLimiter limiter = new(EdgeLimits.Default, new NodeLog(TextWriter.Null, new WitnessIndex(0)), time);
         await using DefaultConnectionContext connection = new();
-        long nowMs = 0;
-        WindowWriter windows = new(EdgeLimits.Default.StreamWindowBytes, new BlockPool()) { NowMs = () => nowMs };
+        WindowWriter windows = new(EdgeLimits.Default.StreamWindowBytes, new BlockPool(), time);
         BodyReader body = new(new Pipe().Reader, new ConnectionState(limiter, connection, EdgeLimits.Default) { Windows = windows }, stream: 1);
         Pipe line = new(new PipeOptions(pauseWriterThreshold: lineBufferBytes, resumeWriterThreshold: lineBufferBytes)); // 0 is no limit
         Task copying = windows.CopyToAsync(line.Writer.AsStream());
@@ -62,7 +62,7 @@ public sealed class BodyReaderTests
 
         ValueTask<FlushResult> written = windows.Writer.WriteAsync((byte[])[0, 0, 100, 0, 0, 0, 0, 0, 3, .. new byte[100]]);
         Assert.Equal(before, body.ReadProgress);
-        nowMs += delayMs;
+        time.Advance(TimeSpan.FromMilliseconds(delayMs));
         line.Reader.AdvanceTo((await line.Reader.ReadAsync()).Buffer.End);
         await written;
 

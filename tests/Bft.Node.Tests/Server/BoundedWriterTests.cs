@@ -12,7 +12,7 @@ public sealed class BoundedWriterTests
 {
     private static readonly Slot Slot = new(new StreamId(Sha256.Hash([1])), Sequence.Zero);
 
-    private readonly SlowReaders _slow = new(EdgeLimits.Default with { ResponseBufferBytes = 0, UnsentBytesPerIdentityMax = 10_000 });
+    private readonly SlowReaders _slow = new(EdgeLimits.Default with { ResponseBufferBytes = 0, UnsentBytesPerIdentityMax = 10_000 }, TimeProvider.System);
     private bool _isAborted;
 
     public static TheoryData<string> Kinds => ["body", "batch"];
@@ -33,7 +33,7 @@ public sealed class BoundedWriterTests
     [Fact]
     public async Task R6_a_key_whose_calls_hold_too_much_that_it_does_not_read_loses_the_one_that_waited_longest()
     {
-        SlowReaders slow = new(EdgeLimits.Default with { ResponseBufferBytes = 0, UnsentBytesPerIdentityMax = 1_000_000 });
+        SlowReaders slow = new(EdgeLimits.Default with { ResponseBufferBytes = 0, UnsentBytesPerIdentityMax = 1_000_000 }, TimeProvider.System);
         bool[] aborted = new bool[3];
         Task[] writing = [.. Enumerable.Range(0, 3).Select(call =>
             new BoundedWriter<ISubscribeReply>(new Reader<ISubscribeReply>(new TaskCompletionSource().Task), slow, default, () => aborted[call] = true).WriteAsync(new BodyFrame(Slot, new byte[400_000], null)))];

@@ -11,7 +11,7 @@ namespace Bft.Node.Tests.Server;
 /// <summary>The end of a call: its place is free when its response is read, or given up.</summary>
 public sealed class CallAdmissionTests
 {
-    private readonly ConnectionLimiter _limiter = new(EdgeLimits.Default with { CallsMax = 1 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+    private readonly ConnectionLimiter _limiter = new(EdgeLimits.Default with { CallsMax = 1 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
     private readonly DefaultConnectionContext _connection = new() { RemoteEndPoint = new IPEndPoint(IPAddress.Loopback, 1) };
     private bool _isSessionOver;
 

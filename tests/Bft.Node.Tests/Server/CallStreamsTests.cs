@@ -66,7 +66,7 @@ public sealed class CallStreamsTests
         List<PooledBuffer> bodies = [];
         Handler handler = new(async (_, replies, _) =>
         {
-            RangeWriter<ISubscribeReply> writer = new(replies, TimeSpan.FromMilliseconds(100));
+            RangeWriter<ISubscribeReply> writer = new(replies, TimeSpan.FromMilliseconds(100), TimeProvider.System);
             await Assert.ThrowsAsync<RpcException>(() => writer.WriteAsync(Range(), default).AsTask());
         });
         await using GrpcHost host = await GrpcHost.StartAsync(handler);

@@ -24,7 +24,7 @@ public sealed class ConnectionLimiterTests
     public ConnectionLimiterTests()
     {
         _limits = EdgeLimits.Default with { StrangersMax = 2, UnreadBytesMax = 1000, StrangerBytesMax = 100, ConnectionsPerIdentityMax = 2, PendingCallsPerAddressMax = 2 };
-        _limiter = new ConnectionLimiter(_limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        _limiter = new ConnectionLimiter(_limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
     }
 
     [Fact]
@@ -40,7 +40,7 @@ public sealed class ConnectionLimiterTests
     public void With_few_places_a_handshake_gives_way_to_another_address_but_not_to_its_own()
     {
         EdgeLimits lowered = DescriptorBudget.ScaleConnections(_limits with { HelloTimeout = TimeSpan.FromHours(1) }, 0.1, peers: 3);
-        ConnectionLimiter limiter = new(lowered, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(lowered, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         DefaultConnectionContext[] opening = [EnterTo(limiter, "10.0.0.1"), EnterTo(limiter, "10.0.0.1")];
 
         AssertAborted(EnterTo(limiter, "10.0.0.1"));
@@ -104,7 +104,7 @@ public sealed class ConnectionLimiterTests
     [Fact]
     public void Few_keys_cannot_take_all_places_and_nobody_is_displaced_in_turn()
     {
-        ConnectionLimiter limiter = new(_limits with { ConnectionsMax = 6, ConnectionsPerIdentityMax = 6 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(_limits with { ConnectionsMax = 6, ConnectionsPerIdentityMax = 6 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         ConnectionState[] greedy = [.. Enumerable.Range(0, 4).Select(_ => Own(Client)!)];
         ConnectionState[] honest = [Own(Other)!, Own(Other)!];
         PublicKey late = KeyOf(3);
@@ -134,7 +134,7 @@ public sealed class ConnectionLimiterTests
     [Fact]
     public void Strangers_take_no_place_of_a_client()
     {
-        ConnectionLimiter limiter = new(_limits with { ConnectionsMax = 2 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(_limits with { ConnectionsMax = 2 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         ConnectionState[] clients = [VisitorOf(EnterTo(limiter, "10.0.0.1")), VisitorOf(EnterTo(limiter, "10.0.0.1"))];
         Assert.All(clients, state => Assert.True(limiter.TryAdmit(state, Client, out _)));
 
@@ -216,7 +216,7 @@ public sealed class ConnectionLimiterTests
     [Fact]
     public void A_connection_that_never_came_to_TLS_is_an_offence_but_on_the_Unix_socket_where_there_is_none()
     {
-        ConnectionLimiter limiter = new(_limits with { OffencesMax = Offence.Unfinished }, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(_limits with { OffencesMax = Offence.Unfinished }, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         using Socket socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         DefaultConnectionContext local = new();
         local.Features.Set<IConnectionSocketFeature>(new OnSocket(socket));
@@ -228,28 +228,28 @@ public sealed class ConnectionLimiterTests
         }
 
         Assert.True(VisitorOf(local).Address.IsLocal);
-        Assert.Equal(TimeSpan.Zero, limiter.Addresses.Remaining(VisitorOf(local).Address, Environment.TickCount64));
-        Assert.NotEqual(TimeSpan.Zero, limiter.Addresses.Remaining(VisitorOf(remote).Address, Environment.TickCount64));
+        Assert.Equal(TimeSpan.Zero, limiter.Addresses.Remaining(VisitorOf(local).Address, TimeProvider.System.MonotonicMs));
+        Assert.NotEqual(TimeSpan.Zero, limiter.Addresses.Remaining(VisitorOf(remote).Address, TimeProvider.System.MonotonicMs));
     }
 
     [Fact]
     public void A_connection_that_had_to_make_room_before_it_came_to_TLS_is_no_offence()
     {
-        ConnectionLimiter limiter = new(_limits with { OffencesMax = Offence.Unfinished, StrangersMax = 1 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(_limits with { OffencesMax = Offence.Unfinished, StrangersMax = 1 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         DefaultConnectionContext displaced = EnterTo(limiter, "10.0.0.1");
         EnterTo(limiter, "10.0.0.2");
         AssertAborted(displaced);
 
         Leave(displaced);
 
-        Assert.Equal(TimeSpan.Zero, limiter.Addresses.Remaining(VisitorOf(displaced).Address, Environment.TickCount64));
+        Assert.Equal(TimeSpan.Zero, limiter.Addresses.Remaining(VisitorOf(displaced).Address, TimeProvider.System.MonotonicMs));
     }
 
     [Fact]
     public void An_address_has_no_more_connections_than_it_may()
     {
         EdgeLimits limits = _limits with { ConnectionsPerAddressMax = 1 };
-        ConnectionLimiter limiter = new(limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         DefaultConnectionContext first = EnterTo(limiter, "10.0.0.1");
         EnterTo(limiter, "10.0.0.2");
         DefaultConnectionContext second = EnterTo(limiter, "10.0.0.1");
@@ -330,7 +330,7 @@ public sealed class ConnectionLimiterTests
     public void Calls_are_bounded_in_all_and_those_that_wait_for_a_hello_here_and_on_a_connection(int all, int waiting, int onConnection, string why)
     {
         EdgeLimits limits = EdgeLimits.Default with { CallsMax = all, PendingCallsMax = waiting, PendingCallsPerConnectionMax = onConnection };
-        ConnectionLimiter limiter = new(limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         DefaultConnectionContext connection = new();
         _ = limiter.ServeAsync(connection, _ => new TaskCompletionSource().Task);
         ConnectionState state = VisitorOf(connection);
@@ -397,22 +397,22 @@ public sealed class ConnectionLimiterTests
     [Fact]
     public async Task What_a_call_does_wrong_is_held_against_no_other_key_on_its_connection()
     {
-        ConnectionLimiter limiter = new(EdgeLimits.Default with { OffencesMax = Offence.Hostile }, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(EdgeLimits.Default with { OffencesMax = Offence.Hostile }, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         ConnectionState state = VisitorOf(EnterTo(limiter, "10.0.0.1"));
         Assert.True(limiter.TryAdmit(state, Client, out _));
 
         await FailAsync(limiter, state, 1, caller: null);
-        Assert.NotEqual(TimeSpan.Zero, limiter.Addresses.Remaining(state.Address, Environment.TickCount64));
+        Assert.NotEqual(TimeSpan.Zero, limiter.Addresses.Remaining(state.Address, TimeProvider.System.MonotonicMs));
         await FailAsync(limiter, state, 3, Other);
-        Assert.NotEqual(TimeSpan.Zero, limiter.Identities.Remaining(Other, Environment.TickCount64));
+        Assert.NotEqual(TimeSpan.Zero, limiter.Identities.Remaining(Other, TimeProvider.System.MonotonicMs));
 
-        Assert.Equal(TimeSpan.Zero, limiter.Identities.Remaining(Client, Environment.TickCount64));
+        Assert.Equal(TimeSpan.Zero, limiter.Identities.Remaining(Client, TimeProvider.System.MonotonicMs));
     }
 
     [Fact]
     public async Task A_message_that_stays_unfinished_is_held_against_the_key_of_its_call()
     {
-        ConnectionLimiter limiter = new(EdgeLimits.Default with { OffencesMax = Offence.Overdue }, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(EdgeLimits.Default with { OffencesMax = Offence.Overdue }, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         DefaultConnectionContext shared = EnterTo(limiter, "10.0.0.1");
         Pipe pipe = new();
         BodyReader body = new(pipe.Reader, VisitorOf(shared), 1) { Caller = Other };
@@ -423,11 +423,11 @@ public sealed class ConnectionLimiterTests
         ReadResult read = await body.ReadAsync();
         body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
 
-        limiter.Sweep(Environment.TickCount64 + 31_000);
+        limiter.Sweep(TimeProvider.System.MonotonicMs + 31_000);
 
         AssertAborted(shared);
-        Assert.Equal(TimeSpan.Zero, limiter.Identities.Remaining(Client, Environment.TickCount64));
-        Assert.NotEqual(TimeSpan.Zero, limiter.Identities.Remaining(Other, Environment.TickCount64));
+        Assert.Equal(TimeSpan.Zero, limiter.Identities.Remaining(Client, TimeProvider.System.MonotonicMs));
+        Assert.NotEqual(TimeSpan.Zero, limiter.Identities.Remaining(Other, TimeProvider.System.MonotonicMs));
     }
 
     [Fact]
@@ -436,9 +436,9 @@ public sealed class ConnectionLimiterTests
         DefaultConnectionContext client = Enter();
         Assert.True(_limiter.TryAdmit(VisitorOf(client), Client, out _));
         DefaultConnectionContext stranger = Enter();
-        _limiter.Sweep(Environment.TickCount64 + 119_000);
+        _limiter.Sweep(TimeProvider.System.MonotonicMs + 119_000);
         Assert.False(stranger.ConnectionClosed.IsCancellationRequested);
-        _limiter.Sweep(Environment.TickCount64 + 121_000);
+        _limiter.Sweep(TimeProvider.System.MonotonicMs + 121_000);
         AssertAborted(stranger);
         Assert.False(client.ConnectionClosed.IsCancellationRequested);
     }
@@ -454,9 +454,9 @@ public sealed class ConnectionLimiterTests
             body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
         }
 
-        _limiter.Sweep(Environment.TickCount64 + 29_000);
+        _limiter.Sweep(TimeProvider.System.MonotonicMs + 29_000);
         Assert.False(connection.ConnectionClosed.IsCancellationRequested);
-        _limiter.Sweep(Environment.TickCount64 + 31_000);
+        _limiter.Sweep(TimeProvider.System.MonotonicMs + 31_000);
         AssertAborted(connection);
     }
 
@@ -469,7 +469,7 @@ public sealed class ConnectionLimiterTests
         body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
         read = await ReadMoreAsync(pipe, body);
         body.AdvanceTo(read.Buffer.GetPosition(15)); // the rest waits for us, not for the sender
-        _limiter.Sweep(Environment.TickCount64 + 10_000_000);
+        _limiter.Sweep(TimeProvider.System.MonotonicMs + 10_000_000);
         Assert.False(connection.ConnectionClosed.IsCancellationRequested);
     }
 
@@ -479,7 +479,7 @@ public sealed class ConnectionLimiterTests
         DefaultConnectionContext client = Enter("10.0.0.1");
         Assert.True(_limiter.TryAdmit(VisitorOf(client), Client, out _));
         // Ten are a ban, or eleven: offences fade meanwhile.
-        while (_limiter.Addresses.Remaining(VisitorOf(client).Address, Environment.TickCount64) == TimeSpan.Zero)
+        while (_limiter.Addresses.Remaining(VisitorOf(client).Address, TimeProvider.System.MonotonicMs) == TimeSpan.Zero)
         {
             VisitorOf(Enter("10.0.0.1")).Expel("a test says so");
         }
@@ -501,9 +501,9 @@ public sealed class ConnectionLimiterTests
             Leave(connection);
         }
 
-        Assert.NotEqual(TimeSpan.Zero, _limiter.Identities.Remaining(Client, Environment.TickCount64));
-        Assert.Equal(TimeSpan.Zero, _limiter.Identities.Remaining(Other, Environment.TickCount64));
-        Assert.Equal(TimeSpan.Zero, _limiter.Addresses.Remaining(NetworkPart.Of(new IPEndPoint(IPAddress.Parse("10.0.0.1"), 1)), Environment.TickCount64));
+        Assert.NotEqual(TimeSpan.Zero, _limiter.Identities.Remaining(Client, TimeProvider.System.MonotonicMs));
+        Assert.Equal(TimeSpan.Zero, _limiter.Identities.Remaining(Other, TimeProvider.System.MonotonicMs));
+        Assert.Equal(TimeSpan.Zero, _limiter.Addresses.Remaining(NetworkPart.Of(new IPEndPoint(IPAddress.Parse("10.0.0.1"), 1)), TimeProvider.System.MonotonicMs));
     }
 
     [Theory]
@@ -514,11 +514,11 @@ public sealed class ConnectionLimiterTests
     public async Task How_a_call_ended_counts_against_who_made_it(string status, int toBan)
     {
         EdgeLimits limits = EdgeLimits.Default with { OffencesMax = Offence.Hostile };
-        ConnectionLimiter limiter = new(limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         ConnectionState state = VisitorOf(EnterTo(limiter, "10.0.0.1"));
         Bans<NetworkPart> bans = limiter.Addresses;
         int calls = 0;
-        while (calls < 50 && bans.Remaining(state.Address, Environment.TickCount64) == TimeSpan.Zero)
+        while (calls < 50 && bans.Remaining(state.Address, TimeProvider.System.MonotonicMs) == TimeSpan.Zero)
         {
             DefaultHttpContext http = new();
             http.Features.Set(state);
@@ -538,7 +538,7 @@ public sealed class ConnectionLimiterTests
     [Fact]
     public void Who_is_held_off_is_told_for_how_long()
     {
-        ConnectionLimiter limiter = new(EdgeLimits.Default with { OffencesMax = Offence.Hostile, BanMin = TimeSpan.FromMinutes(2) }, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(EdgeLimits.Default with { OffencesMax = Offence.Hostile, BanMin = TimeSpan.FromMinutes(2) }, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         Sessions.ThrowIfHeldOff(limiter, Client);
         limiter.Offend(Client, Offence.Hostile, "a test says so");
 
@@ -552,15 +552,15 @@ public sealed class ConnectionLimiterTests
     public void What_strangers_make_happen_fills_no_log()
     {
         using StringWriter log = new();
-        ConnectionLimiter limiter = new(EdgeLimits.Default with { OffencesMax = Offence.Hostile }, new NodeLog(log, new WitnessIndex(0)));
-        long begun = Environment.TickCount64;
+        ConnectionLimiter limiter = new(EdgeLimits.Default with { OffencesMax = Offence.Hostile }, new NodeLog(log, new WitnessIndex(0)), TimeProvider.System);
+        long begun = TimeProvider.System.MonotonicMs;
 
         for (int i = 0; i < 200; i++)
         {
             limiter.Offend(new PublicKey([.. Enumerable.Repeat((byte)i, PublicKey.Length)]), Offence.Hostile, "a test says so");
         }
 
-        Assert.InRange(log.ToString().Split('\n').Length - 1, 1, 1 + ((Environment.TickCount64 - begun) / 1000));
+        Assert.InRange(log.ToString().Split('\n').Length - 1, 1, 1 + ((TimeProvider.System.MonotonicMs - begun) / 1000));
     }
 
     private void Begin(DefaultConnectionContext connection, int stream, PublicKey caller)
@@ -614,9 +614,9 @@ public sealed class ConnectionLimiterTests
         ReadResult read = await body.ReadAsync();
         body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
 
-        _limiter.Sweep(Environment.TickCount64 + 60_000);
+        _limiter.Sweep(TimeProvider.System.MonotonicMs + 60_000);
         Assert.False(connection.ConnectionClosed.IsCancellationRequested);
-        _limiter.Sweep(Environment.TickCount64 + 95_000);
+        _limiter.Sweep(TimeProvider.System.MonotonicMs + 95_000);
         AssertAborted(connection);
     }
 
@@ -624,7 +624,7 @@ public sealed class ConnectionLimiterTests
     [Fact]
     public void A_peer_that_has_more_connections_than_it_needs_is_displaced_like_others_and_displaces_nobody_for_a_connection_that_it_may_not_have()
     {
-        ConnectionLimiter limiter = new(_limits with { ConnectionsMax = 12, ConnectionsPerIdentityMax = 10 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(_limits with { ConnectionsMax = 12, ConnectionsPerIdentityMax = 10 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         ConnectionState[] peer = [.. Enumerable.Range(0, 10).Select(_ => Admitted(Client, isPeer: true)!)];
         ConnectionState[] others = [Admitted(Other)!, Admitted(Other)!];
 
@@ -645,7 +645,7 @@ public sealed class ConnectionLimiterTests
     [Fact]
     public void A_peer_keeps_the_connections_that_it_needs_though_it_has_most()
     {
-        ConnectionLimiter limiter = new(_limits with { ConnectionsMax = 6, ConnectionsPerIdentityMax = 10 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        ConnectionLimiter limiter = new(_limits with { ConnectionsMax = 6, ConnectionsPerIdentityMax = 10 }, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
         ConnectionState[] peer = [.. Enumerable.Range(0, 4).Select(_ => Admitted(Client, isPeer: true)!)];
         Assert.NotNull(Admitted(Other));
         Assert.NotNull(Admitted(Other));

@@ -15,7 +15,7 @@ public sealed class FrameGuardTests
     private const byte Ping = 6;
     private const byte WindowUpdate = 8;
     private static readonly EdgeLimits Limits = EdgeLimits.Default with { StrangerFramesPerSecond = 2, FramesPerSecond = 20, StrangerBytesMax = 100_000 };
-    private readonly ConnectionLimiter _limiter = new(Limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+    private readonly ConnectionLimiter _limiter = new(Limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
     private readonly DefaultConnectionContext _connection = new();
     private readonly Pipe _pipe = new(new PipeOptions(pauseWriterThreshold: 0));
     private readonly FrameGuard _guard;
@@ -192,7 +192,7 @@ public sealed class FrameGuardTests
     {
         if (ConnectionState.Windows is null)
         {
-            ConnectionState.Windows = new WindowWriter(Limits.StreamWindowBytes, new BlockPool());
+            ConnectionState.Windows = new WindowWriter(Limits.StreamWindowBytes, new BlockPool(), TimeProvider.System);
             _ = ConnectionState.Windows.CopyToAsync(Stream.Null);
         }
 

@@ -2,6 +2,7 @@ using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Wire.Dialing;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Bft.Node.Tests.Server;
 
@@ -14,7 +15,8 @@ public sealed class HelloTimeoutTests
     [InlineData(false, 100_000, 0, 1)]
     public async Task A_hello_may_be_late_only_behind_the_data_of_an_authenticated_client(bool isKnown, int sent, int received, int periods)
     {
-        ConnectionLimiter limiter = new(EdgeLimits.Default, new NodeLog(TextWriter.Null, new WitnessIndex(0)));
+        FakeTimeProvider time = new();
+        ConnectionLimiter limiter = new(EdgeLimits.Default, new NodeLog(TextWriter.Null, new WitnessIndex(0)), time);
         await using DefaultConnectionContext connection = new();
         ConnectionState state = new(limiter, connection, EdgeLimits.Default);
         if (isKnown)
@@ -23,28 +25,16 @@ public sealed class HelloTimeoutTests
         }
 
         await using Stream line = state.Traffic.Count(Stream.Null);
-        ManualTime time = new();
-        using ProgressTimeout timeout = state.NewHelloTimeout(time, CancellationToken.None);
+        using ProgressTimeout timeout = state.NewHelloTimeout(CancellationToken.None);
 
         int passed = 0;
         for (; !timeout.Token.IsCancellationRequested && passed < 100; passed++)
         {
             await line.WriteAsync(new byte[sent]);
             state.OnBody(stream: 1, received);
-            time.Fire();
+            time.Advance(EdgeLimits.Default.HelloTimeout);
         }
 
         Assert.Equal(periods, passed);
-    }
-
-    private sealed class ManualTime : TimeProvider
-    {
-        public Action Fire { get; private set; } = () => { };
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            Fire = () => callback(state);
-            return System.CreateTimer(_ => { }, null, dueTime, period);
-        }
     }
 }

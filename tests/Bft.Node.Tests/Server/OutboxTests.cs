@@ -11,7 +11,7 @@ public sealed class OutboxTests
 {
     private static readonly StreamId Stream = new(Sha256.Hash("a stream"u8));
     private static readonly StreamId Other = new(Sha256.Hash("another"u8));
-    private readonly Outbox<IExchangeRequest> _outbox = new(bytesMax: 100);
+    private readonly Outbox<IExchangeRequest> _outbox = new(bytesMax: 100, TimeProvider.System);
 
     [Fact]
     public void A_tip_for_an_outbox_that_overflowed_is_dropped_again_and_again()
@@ -76,7 +76,7 @@ public sealed class OutboxTests
         _outbox.Close();
         await beating.WaitAsync(LocalCluster.Patience);
 
-        Outbox<IExchangeRequest> silent = new(bytesMax: 100);
+        Outbox<IExchangeRequest> silent = new(bytesMax: 100, TimeProvider.System);
         Task waiting = silent.WriteAllAsync(written, heartbeat, TimeSpan.FromHours(1));
         Assert.False(waiting.IsCompleted);
         silent.Close();
@@ -110,7 +110,7 @@ public sealed class OutboxTests
     public async Task What_is_under_way_counts_for_all_calls_together_until_the_writer_comes_back()
     {
         OutboxTotal all = new(bytesMax: 100);
-        Outbox<IExchangeRequest> stuck = new(bytesMax: 1000, all);
+        Outbox<IExchangeRequest> stuck = new(bytesMax: 1000, TimeProvider.System, all);
         stuck.Post(Tip(), bytes: 101);
         Task writing = stuck.WriteAllAsync(new Written(isStuck: true), new HeartbeatFrame(), TimeSpan.FromHours(1));
         Assert.True(all.Add(0));
@@ -124,7 +124,7 @@ public sealed class OutboxTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => writing);
         AssertNothingCounts(all);
 
-        Outbox<IExchangeRequest> read = new(bytesMax: 1000, all);
+        Outbox<IExchangeRequest> read = new(bytesMax: 1000, TimeProvider.System, all);
         read.Post(Tip(), bytes: 101);
         _ = read.WriteAllAsync(new Written(), new HeartbeatFrame(), TimeSpan.FromHours(1));
         AssertNothingCounts(all);
@@ -152,7 +152,7 @@ public sealed class OutboxTests
     public async Task A_tip_soon_after_another_waits_for_its_time_or_for_the_next_frame(int intervalMs, bool isFollowed)
     {
         Written written = new();
-        Outbox<IExchangeRequest> outbox = new(bytesMax: 100) { TipInterval = TimeSpan.FromMilliseconds(intervalMs) };
+        Outbox<IExchangeRequest> outbox = new(bytesMax: 100, TimeProvider.System) { TipInterval = TimeSpan.FromMilliseconds(intervalMs) };
         outbox.PostTip(Stream, Tip(), bytes: 1);
         Task writing = outbox.WriteAllAsync(written, new HeartbeatFrame(), TimeSpan.FromHours(1));
         await written.NextAsync();

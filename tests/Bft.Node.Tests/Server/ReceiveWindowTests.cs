@@ -53,7 +53,7 @@ public sealed class ReceiveWindowTests
         byte[] headers = [.. Frame(1, 0, 3, [1, 2]), .. Frame(9, 4, 3, [3])];
         byte[] sent = [.. Frame(4, 0, 0, [0, 3, 0, 0, 0, 64, 0, 4, 8, 0, 0, 0]), .. Frame(8, 0, 0, [1, 0, 0, 0]), .. Frame(8, 0, 1, [4, 0, 0, 0]), .. data, .. headers];
         using MemoryStream connection = new();
-        WindowWriter writer = new(MiB, new BlockPool());
+        WindowWriter writer = new(MiB, new BlockPool(), TimeProvider.System);
         Task copying = writer.CopyToAsync(connection);
 
         foreach (byte[] part in sent[..^11].Chunk(cut))

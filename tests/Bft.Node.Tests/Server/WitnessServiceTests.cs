@@ -16,7 +16,7 @@ public sealed class WitnessServiceTests : IAsyncLifetime
     private readonly NodeLifetime _lifetime;
     private readonly CoreMailbox _core = new();
     private readonly ByteBudget _input = new(1);
-    private readonly PublisherCalls _publishers = new(EdgeLimits.Default);
+    private readonly PublisherCalls _publishers = new(EdgeLimits.Default, TimeProvider.System);
     private readonly PendingWriteBacks _handOvers = new();
     private readonly WebApplication _server;
 
@@ -25,19 +25,19 @@ public sealed class WitnessServiceTests : IAsyncLifetime
         EdgeLimits limits = EdgeLimits.Default;
         _identity = NodeIdentity.Load(_cluster.OptionsOf(0));
         NodeLog log = new(TextWriter.Null, _identity.Index);
-        _lifetime = new NodeLifetime(log);
-        ConnectionLimiter limiter = new(limits, log);
+        _lifetime = new NodeLifetime(log, TimeProvider.System);
+        ConnectionLimiter limiter = new(limits, log, TimeProvider.System);
         Sessions sessions = new(_identity, limits, limiter);
         BatchStore store = new();
-        AdmissionQueue admissions = new(() => _identity.Cluster, new AdmissionBound(limits.AdmittedBytesShared, limits.AdmittedBytesAlone));
-        PeerLinks peers = new(_identity, peer => new PeerLink(peer, new PeerDialer(_identity, limits, log), limits, _core, log));
+        AdmissionQueue admissions = new(() => _identity.Cluster, new AdmissionBound(limits.AdmittedBytesShared, limits.AdmittedBytesAlone), TimeProvider.System);
+        PeerLinks peers = new(_identity, peer => new PeerLink(peer, new PeerDialer(_identity, limits, log, TimeProvider.System), limits, _core, log, TimeProvider.System));
         _server = GrpcServer.Build(
             _identity,
             limits,
             limiter,
             new WitnessService(
                 _identity, limits, sessions, store, _core, admissions, _publishers, _handOvers, new TopicSignals(),
-                new SlowReaders(limits), status: null!, listings: null!, new NodeInstruments(), _lifetime)
+                new SlowReaders(limits, TimeProvider.System), status: null!, listings: null!, new NodeInstruments(), _lifetime, TimeProvider.System)
             {
                 Keeper = null!,
             },

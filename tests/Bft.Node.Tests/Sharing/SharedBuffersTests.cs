@@ -34,7 +34,7 @@ public sealed class SharedBuffersTests
     [Fact]
     public void D8_the_outboxes_of_many_keys_hold_one_share()
     {
-        PublisherCalls calls = new(EdgeLimits.Default) { Replies = _limit };
+        PublisherCalls calls = new(EdgeLimits.Default, TimeProvider.System) { Replies = _limit };
         Outbox<IPublishReply>[] outboxes = [.. Greedy.Append(Acme).Select(calls.NewOutbox)];
         foreach (Outbox<IPublishReply> outbox in outboxes)
         {
@@ -51,12 +51,12 @@ public sealed class SharedBuffersTests
     public void D8_slow_readers_with_many_keys_hold_one_share_and_go_before_a_larger_key_of_another_organisation()
     {
         EdgeLimits limits = EdgeLimits.Default with { UnsentBytesMax = 5 * MiB };
-        SlowReaders slow = new(limits) { Parties = Shared, Replies = _limit };
+        SlowReaders slow = new(limits, TimeProvider.System) { Parties = Shared, Replies = _limit };
         using SlowReaders.Wait acme = slow.Begin(Acme, 3 * MiB / 2);
         SlowReaders.Wait[] greedy = [.. Greedy.Select(key => slow.Begin(key, MiB))];
         Assert.Equal(greedy[..7], greedy.Where(wait => !wait.Ended.IsCompleted));
 
-        slow.Relieve(Environment.TickCount64 + 1000);
+        slow.Relieve(TimeProvider.System.MonotonicMs + 1000);
         Assert.Equal(2, greedy.Count(wait => !wait.Ended.IsCompleted));
         Assert.False(acme.Ended.IsCompleted);
         foreach (SlowReaders.Wait wait in greedy)

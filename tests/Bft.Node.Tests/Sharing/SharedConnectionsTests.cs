@@ -10,7 +10,7 @@ namespace Bft.Node.Tests.Sharing;
 public sealed class SharedConnectionsTests
 {
     private readonly ConnectionLimiter _limiter = new(
-        EdgeLimits.Default with { ConnectionsMax = 8, PendingCallsMax = 30, UnreadBytesMax = 1000 }, NullLogger.Instance)
+        EdgeLimits.Default with { ConnectionsMax = 8, PendingCallsMax = 30, UnreadBytesMax = 1000 }, NullLogger.Instance, TimeProvider.System)
     {
         Parties = Shared,
     };

@@ -15,7 +15,7 @@ public sealed class RangeWriterTests
     [Fact]
     public async Task R6_a_reader_that_takes_nothing_for_so_long_is_left_with_that_reason()
     {
-        RangeWriter<ISubscribeReply> writer = new(new Reader<ISubscribeReply>(takes: new TaskCompletionSource().Task), TimeSpan.FromMilliseconds(50));
+        RangeWriter<ISubscribeReply> writer = new(new Reader<ISubscribeReply>(takes: new TaskCompletionSource().Task), TimeSpan.FromMilliseconds(50), TimeProvider.System);
 
         RpcException end = await Assert.ThrowsAsync<RpcException>(() => writer.WriteAsync(new HeartbeatFrame()).AsTask().WaitAsync(LocalCluster.Patience));
 
@@ -29,7 +29,7 @@ public sealed class RangeWriterTests
         // It takes the first frame when the time is over, and before so much again is.
         TimeSpan timeout = TimeSpan.FromSeconds(2);
         Reader<ISubscribeReply> reader = new(takes: Task.Delay(1.5 * timeout));
-        RangeWriter<ISubscribeReply> writer = new(reader, timeout);
+        RangeWriter<ISubscribeReply> writer = new(reader, timeout, TimeProvider.System);
 
         await Assert.ThrowsAsync<RpcException>(() => writer.WriteAsync(new HeartbeatFrame()).AsTask().WaitAsync(LocalCluster.Patience));
 
@@ -41,7 +41,7 @@ public sealed class RangeWriterTests
     {
         PooledBuffer[] buffers = [.. Enumerable.Range(0, 3).Select(_ => PooledBuffer.Rent(100))];
         Reader<ISubscribeReply> reader = new(Task.CompletedTask);
-        RangeWriter<ISubscribeReply> writer = new(reader, LocalCluster.Patience);
+        RangeWriter<ISubscribeReply> writer = new(reader, LocalCluster.Patience, TimeProvider.System);
 
         Assert.True(await writer.WriteAsync(buffers.Select(buffer => new Served<ISubscribeReply>(new BodyFrame(Slot, buffer.Memory, buffer))), default));
         Assert.False(await writer.WriteAsync([], default));
@@ -55,7 +55,7 @@ public sealed class RangeWriterTests
     {
         PooledBuffer body = PooledBuffer.Rent(100);
         TaskCompletionSource taken = new();
-        RangeWriter<ISubscribeReply> writer = new(new Reader<ISubscribeReply>(taken.Task), LocalCluster.Patience);
+        RangeWriter<ISubscribeReply> writer = new(new Reader<ISubscribeReply>(taken.Task), LocalCluster.Patience, TimeProvider.System);
 
         Task writing = writer.WriteAsync([new Served<ISubscribeReply>(new BodyFrame(Slot, body.Memory, body))], default).AsTask();
         Assert.Equal(100, body.Memory.Length);
@@ -69,7 +69,7 @@ public sealed class RangeWriterTests
     public async Task W6_the_body_of_a_batch_is_given_back_too()
     {
         PooledBuffer body = PooledBuffer.Rent(100);
-        RangeWriter<IFetchReply> writer = new(new Reader<IFetchReply>(Task.CompletedTask), LocalCluster.Patience);
+        RangeWriter<IFetchReply> writer = new(new Reader<IFetchReply>(Task.CompletedTask), LocalCluster.Patience, TimeProvider.System);
 
         await writer.WriteAsync([new Served<IFetchReply>(new BatchFrame(new SignedBatch(new byte[1], default, body.Memory, body)))], default);
 
@@ -81,7 +81,7 @@ public sealed class RangeWriterTests
     {
         int looks = 0;
         Reader<ISubscribeReply> reader = new(takes: new TaskCompletionSource().Task);
-        RangeWriter<ISubscribeReply> writer = new(reader, TimeSpan.FromMilliseconds(10), progress: () => ++looks);
+        RangeWriter<ISubscribeReply> writer = new(reader, TimeSpan.FromMilliseconds(10), TimeProvider.System, progress: () => ++looks);
 
         await Assert.ThrowsAsync<RpcException>(() => writer.WriteAsync(new HeartbeatFrame()).AsTask().WaitAsync(LocalCluster.Patience));
 

@@ -71,7 +71,7 @@ public sealed class StoreServingTests : IDisposable
         {
             ScriptedReplies<IFetchRequest> requests = new();
             requests.Add(request);
-            FetchCall call = new(Answers(client), new RangeWriter<IFetchReply>(null!, LocalCluster.Patience)); // nothing is answered
+            FetchCall call = new(Answers(client), new RangeWriter<IFetchReply>(null!, LocalCluster.Patience, TimeProvider.System), TimeProvider.System); // nothing is answered
             return (await Assert.ThrowsAsync<RpcException>(() => call.RunAsync(requests, CancellationToken.None).WaitAsync(LocalCluster.Patience))).StatusCode;
         }
     }
@@ -180,7 +180,7 @@ public sealed class StoreServingTests : IDisposable
     [Fact]
     public async Task S2_a_call_whose_record_is_deleted_during_the_read_reports_no_damage()
     {
-        using NodeLifetime lifetime = new(Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance);
+        using NodeLifetime lifetime = new(Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance, TimeProvider.System);
         StoreDamageException deleted = new(_stream.Id, new JournalRead(JournalReadStatus.Dropped));
 
         RpcException end = await Assert.ThrowsAsync<RpcException>(() => lifetime.RunCallAsync(_ => throw deleted, CancellationToken.None));
@@ -256,7 +256,7 @@ public sealed class StoreServingTests : IDisposable
         using CancellationTokenSource stop = new();
         Subscriber subscriber = new(Batches, stop);
 
-        await new SubscribeCall(feed, new Signal(), heartbeat: TimeSpan.Zero, new RangeWriter<ISubscribeReply>(subscriber, LocalCluster.Patience)).RunAsync(stop.Token).WaitAsync(LocalCluster.Patience);
+        await new SubscribeCall(feed, new Signal(), heartbeat: TimeSpan.Zero, new RangeWriter<ISubscribeReply>(subscriber, LocalCluster.Patience, TimeProvider.System), TimeProvider.System).RunAsync(stop.Token).WaitAsync(LocalCluster.Patience);
 
         Assert.InRange(subscriber.Frames.FindIndex(frame => frame is HeartbeatFrame), 0, subscriber.Frames.FindLastIndex(frame => frame is BodyFrame));
     }
@@ -335,8 +335,8 @@ public sealed class StoreServingTests : IDisposable
     {
         const int WaitingMax = 1024;
         Store(_stream, 1);
-        PublisherCalls publishers = new(EdgeLimits.Default);
-        Outbox<IPublishReply> outbox = new(bytesMax: int.MaxValue);
+        PublisherCalls publishers = new(EdgeLimits.Default, TimeProvider.System);
+        Outbox<IPublishReply> outbox = new(bytesMax: int.MaxValue, TimeProvider.System);
         AckFilter ackFilter = new();
         ackFilter.Add(_stream[0].Reference.Slot);
         publishers.Add(_stream.Signer.PublicKey, outbox, ackFilter);

@@ -6,7 +6,6 @@ using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;
-using Bft.Storage;
 using Bft.Wire.Frames;
 using Grpc.Core;
 
@@ -102,7 +101,7 @@ public sealed class SubscriptionFeedTests : IDisposable
         Signal signal = new();
         using CancellationTokenSource over = new();
         List<ISubscribeReply> written = [];
-        Task serving = new SubscribeCall(Feed(withBodies: true), signal, TimeSpan.FromHours(1), new RangeWriter<ISubscribeReply>(new Written(written), LocalCluster.Patience)).RunAsync(over.Token);
+        Task serving = new SubscribeCall(Feed(withBodies: true), signal, TimeSpan.FromHours(1), new RangeWriter<ISubscribeReply>(new Written(written), LocalCluster.Patience, TimeProvider.System), TimeProvider.System).RunAsync(over.Token);
         long before = Timer.ActiveCount;
         for (int i = 0; i < 3000; i++)
         {

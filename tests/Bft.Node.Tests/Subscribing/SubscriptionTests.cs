@@ -5,7 +5,6 @@ using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;
-using Bft.Storage;
 using Bft.Wire.Frames;
 
 namespace Bft.Node.Tests.Subscribing;
@@ -63,7 +62,7 @@ public sealed class SubscriptionTests
         ScriptedRequests<ISubscribeReply> reader = new(isReset: false);
         using CancellationTokenSource stop = new();
 
-        Task serving = new SubscribeCall(feed, signal, heartbeat: TimeSpan.FromHours(1), new RangeWriter<ISubscribeReply>(reader, LocalCluster.Patience)).RunAsync(stop.Token);
+        Task serving = new SubscribeCall(feed, signal, heartbeat: TimeSpan.FromHours(1), new RangeWriter<ISubscribeReply>(reader, LocalCluster.Patience, TimeProvider.System), TimeProvider.System).RunAsync(stop.Token);
 
         Assert.True(await reader.Written.WaitAsync(LocalCluster.Patience) is CertifiedFrame or BodyFrame);
         Assert.True(rounds > 1);

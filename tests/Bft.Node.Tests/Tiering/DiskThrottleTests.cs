@@ -10,7 +10,7 @@ public sealed class DiskThrottleTests
     [InlineData(true, 0)] // A full disk refuses batches instead.
     public void Nothing_is_limited_while_uploads_keep_up_or_the_disk_has_room(bool isBehind, int freeSegments)
     {
-        DiskThrottle throttle = new(Segment);
+        DiskThrottle throttle = new(Segment, TimeProvider.System);
         throttle.Update(isBehind, freeSegments * Segment, TimeSpan.FromHours(1));
 
         throttle.Take(100 * Segment);
@@ -25,7 +25,7 @@ public sealed class DiskThrottleTests
     public void A_greedy_publisher_gets_the_rate_of_the_uploads_without_long_pauses(int roundSeconds)
     {
         const long Frame = 256 << 10;
-        DiskThrottle throttle = new(Segment);
+        DiskThrottle throttle = new(Segment, TimeProvider.System);
         (long free, long taken, int pause, int longestPause) = (throttle.StartBytes - 1, 0, 0, 0);
         int roundTicks = (int)(TimeSpan.FromSeconds(roundSeconds) / DiskThrottle.Interval);
 

@@ -9,7 +9,7 @@ public sealed class WaitingReadsTests
     {
         const int Timeouts = 5;
         long looks = 0;
-        WaitingReads reads = new(() => Math.Min(Interlocked.Increment(ref looks), Timeouts), TimeSpan.FromMilliseconds(1));
+        WaitingReads reads = new(() => Math.Min(Interlocked.Increment(ref looks), Timeouts), TimeSpan.FromMilliseconds(1), TimeProvider.System);
         using ManualResetEventSlim arrived = new();
         Task[] running = [.. Enumerable.Range(0, WaitingReads.ThreadsMax).Select(_ => reads.RunAsync(arrived.Wait))];
 

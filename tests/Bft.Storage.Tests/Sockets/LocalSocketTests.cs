@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net.Sockets;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Bft.Storage.Tests.Sockets;
 
@@ -49,7 +50,7 @@ public sealed class LocalSocketTests : IDisposable
     {
         Abandon();
         DateTime made = File.GetLastWriteTimeUtc(Place);
-        LocalSocket socket = new(Place, _notes.Add) { Clock = new StoppedClock(made) };
+        LocalSocket socket = new(Place, _notes.Add) { Time = new FakeTimeProvider(new DateTimeOffset(made)) };
         Assert.True(socket.IsThere()); // as far as can be seen
         await Assert.ThrowsAsync<IOException>(async () => await socket.ConnectAsync(CancellationToken.None));
         Assert.True(socket.IsThere()); // as young as it is, its process may be about to listen
@@ -154,10 +155,5 @@ public sealed class LocalSocketTests : IDisposable
         string first = Place + ".first";
         using Socket listener = Listen(first);
         File.Move(first, Place);
-    }
-
-    private sealed class StoppedClock(DateTime now) : TimeProvider
-    {
-        public override DateTimeOffset GetUtcNow() => new(now);
     }
 }

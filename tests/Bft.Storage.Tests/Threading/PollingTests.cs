@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Time.Testing;
+
 namespace Bft.Storage.Tests;
 
 public sealed class PollingTests
@@ -11,15 +13,8 @@ public sealed class PollingTests
     [InlineData(7_123, 100, 100)]
     public void A_long_pause_ends_at_a_whole_or_half_second(long nowMs, int intervalMs, int pauseMs)
     {
-        TimeSpan pause = Polling.PauseFor(TimeSpan.FromMilliseconds(intervalMs), new StoppedClock(nowMs));
+        TimeSpan pause = Polling.PauseFor(TimeSpan.FromMilliseconds(intervalMs), new FakeTimeProvider(DateTimeOffset.MinValue.AddMilliseconds(nowMs)));
 
         Assert.Equal(TimeSpan.FromMilliseconds(pauseMs), pause);
-    }
-
-    private sealed class StoppedClock(long nowMs) : TimeProvider
-    {
-        public override long TimestampFrequency => 1000;
-
-        public override long GetTimestamp() => nowMs;
     }
 }

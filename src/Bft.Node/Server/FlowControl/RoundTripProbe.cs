@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace Bft.Node;
 
 /// <summary>Measures a connection's round trip with HTTP/2 pings. Thread-safe.</summary>
@@ -20,7 +18,7 @@ internal sealed class RoundTripProbe
         lock (_lock)
         {
             bool isDue = _sentAt == 0 && _samples < SamplesMax;
-            _sentAt = isDue ? Stopwatch.GetTimestamp() : _sentAt;
+            _sentAt = isDue ? TimeProvider.System.GetTimestamp() : _sentAt;
             return isDue;
         }
     }
@@ -31,7 +29,7 @@ internal sealed class RoundTripProbe
         {
             if (_sentAt != 0)
             {
-                TimeSpan sample = Stopwatch.GetElapsedTime(_sentAt);
+                TimeSpan sample = TimeProvider.System.GetElapsedTime(_sentAt);
                 (Shortest, _sentAt, _samples) = (sample < Shortest ? sample : Shortest, 0, _samples + 1);
             }
         }

@@ -11,7 +11,7 @@ namespace Bft.Node;
 /// Kestrel has one fixed window for all calls. A small one limits a distant publisher, and a large one lets every
 /// waiting call fill memory. Kestrel is therefore given a window that never binds, and callers are told ours.
 /// </remarks>
-internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool)
+internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool, TimeProvider time)
 {
     private const int SettingLength = 6;
     private const ushort InitialWindowSize = 4;
@@ -41,9 +41,6 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
     /// <summary>The time that finished writes have waited for the line. It rises while a full line is moving.</summary>
     /// <remarks>It is in whole seconds, because a fast line also delays the writes of each burst for a moment.</remarks>
     public int FullSeconds => unchecked((int)(Volatile.Read(ref _fullMs) / 1000));
-
-    /// <summary>The clock, which only rises.</summary>
-    public Func<long> NowMs { get; init; } = static () => Environment.TickCount64;
 
     /// <summary>Lets a caller send more on one call. Any thread may call it.</summary>
     public void Grant(int stream, int bytes)
@@ -77,11 +74,11 @@ internal sealed class WindowWriter(int initialWindowBytes, MemoryPool<byte> pool
                     foreach (ReadOnlyMemory<byte> segment in ready)
                     {
                         ValueTask writing = segment.IsEmpty ? ValueTask.CompletedTask : connection.WriteAsync(segment);
-                        long? delayedAt = writing.IsCompleted ? null : NowMs();
+                        long? delayedAt = writing.IsCompleted ? null : time.MonotonicMs;
                         await writing;
                         if (delayedAt is { } since)
                         {
-                            Interlocked.Add(ref _fullMs, NowMs() - since);
+                            Interlocked.Add(ref _fullMs, time.MonotonicMs - since);
                         }
                     }
 

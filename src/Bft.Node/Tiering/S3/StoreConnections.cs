@@ -65,8 +65,7 @@ internal sealed class StoreConnections : HttpClientFactory, IDisposable
 
     private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        timeout.CancelAfter(ConnectTimeout);
+        using CancellationTokenSource timeout = TimeProvider.System.StartTimeout(ConnectTimeout, cancellationToken);
         Socket? socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {

@@ -50,7 +50,7 @@ internal static class DeletedFiles
             {
                 for (long left = BytesToFree(file) - StepBytes; left > 0 && Posix.FTruncate(file, left) == 0; left -= StepBytes)
                 {
-                    Thread.Sleep(StepMs);
+                    Task.Delay(TimeSpan.FromMilliseconds(StepMs), TimeProvider.System).Wait();
                 }
             }
         }
