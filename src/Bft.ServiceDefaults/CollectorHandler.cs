@@ -11,7 +11,7 @@ internal sealed class CollectorHandler(Func<HttpClient> connect, Action<string>?
     private static readonly string[] FileVariables =
         ["OTEL_EXPORTER_OTLP_CERTIFICATE", "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE", "OTEL_EXPORTER_OTLP_CLIENT_KEY"];
 
-    private readonly Lock _gate = new();
+    private readonly Lock _lock = new();
     private readonly FailureCauses _causes = new();
     private FileWatch? _files;
     private HttpClient? _client;
@@ -76,7 +76,7 @@ internal sealed class CollectorHandler(Func<HttpClient> connect, Action<string>?
 
     private HttpClient PresentClient()
     {
-        lock (_gate)
+        lock (_lock)
         {
             if (_client is null || _files!.Differs)
             {

@@ -12,14 +12,14 @@ internal sealed class FailureCauses
 
     public const long PauseMs = 60_000;
 
-    private readonly Lock _gate = new();
+    private readonly Lock _lock = new();
     private readonly Queue<long> _times = new(); // bound: LinesMax + RepeatMs / PauseMs
     private (string? Reason, long AtMs) _last;
 
     /// <summary>Returns true if the caller should log this failure.</summary>
     public bool IsNews(string reason, long nowMs)
     {
-        lock (_gate)
+        lock (_lock)
         {
             while (_times.TryPeek(out long oldest) && nowMs - oldest >= RepeatMs)
             {
@@ -40,7 +40,7 @@ internal sealed class FailureCauses
     /// <summary>The failure is over. The next one is a new outage, and is logged at once.</summary>
     public void Clear()
     {
-        lock (_gate)
+        lock (_lock)
         {
             _times.Clear();
         }

@@ -12,8 +12,8 @@ internal sealed partial class PublisherDriver
 {
     private const int IdleTicks = 25;
 
-    private PurgeClaims _purges = new();
-    private PurgeClaims _closings = new();
+    private PurgeReports _purges = new();
+    private PurgeReports _closings = new();
     private long? _certifiedAt;
     private bool _isPurgeClaimed;
 

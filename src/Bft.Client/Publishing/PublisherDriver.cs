@@ -113,8 +113,8 @@ internal sealed partial class PublisherDriver
         _role?.OnCommittee(next);
         _recovery.OnCommittee(next);
         _claims = NewClaims();
-        _purges = new PurgeClaims();
-        _closings = new PurgeClaims();
+        _purges = new PurgeReports();
+        _closings = new PurgeReports();
     }
 
     /// <summary>A session with the witness is open.</summary>

@@ -93,7 +93,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
             bound.OnAsked(publisher, NowMicroseconds(time));
             int weight = client?.Weight ?? 1;
             long charged = cost.By(unit, isSeldom) * (admission.Shared?.Enter(publisher, weight) ?? 1);
-            admission.Turn = _order.Ask(publisher, weight * (together ?? 1), charged, cost.Bytes, admission, after?.Turn);
+            admission.Permit = _order.Ask(publisher, weight * (together ?? 1), charged, cost.Bytes, admission, after?.Permit);
             Admit();
         }
 
@@ -194,7 +194,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     private void Charge(Admission admission, long bytes)
     {
         ClusterFile now = cluster();
-        admission.ClientQuota.Charge(bytes, now.ClientOf(admission.Turn!.Party));
+        admission.ClientQuota.Charge(bytes, now.ClientOf(admission.Permit!.Party));
         lock (_lock)
         {
             _bytes.Take(bytes, now.Sharing.BytesPerSecond, NowMicroseconds(time));
@@ -205,8 +205,8 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     {
         lock (_lock)
         {
-            _order.End(admission.Turn!);
-            admission.Shared?.Leave(admission.Turn!.Party);
+            _order.End(admission.Permit!);
+            admission.Shared?.Leave(admission.Permit!.Party);
             Admit();
         }
     }
@@ -223,7 +223,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         /// <summary>Completes when the frame is admitted.</summary>
         public Task Given => _given.Task;
 
-        internal FairOrder<Admission>.Turn? Turn { get; set; }
+        internal FairOrder<Admission>.Permit? Permit { get; set; }
 
         internal long AskedAt { get; } = NodeInstruments.Now;
 

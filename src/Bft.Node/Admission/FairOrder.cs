@@ -14,8 +14,8 @@ internal sealed class FairOrder<T>
     private const double Remembered = 64;
 
     private readonly FairTime _time = new();
-    private readonly SortedSet<Turn> _waiting = new(Turn.ByPlace); // bound: what callers may have waiting
-    private readonly SortedSet<Turn> _serving = new(Turn.ByStart); // bound: twice BytesMax, as each turn has at least one byte
+    private readonly SortedSet<Permit> _waiting = new(Permit.ByPlace); // bound: what callers may have waiting
+    private readonly SortedSet<Permit> _serving = new(Permit.ByStart); // bound: twice BytesMax, as each turn has at least one byte
     private readonly Dictionary<PublicKey, long> _waitingBytes = []; // of each party that waits
     private long _number;
     private double _sizes;   // of the last turns, and
@@ -42,7 +42,7 @@ internal sealed class FairOrder<T>
     public int WaitingCount => _waiting.Count;
 
     /// <summary>Next in order, whether or not it may be served now; null when none waits.</summary>
-    public Turn? First => _waiting.Min;
+    public Permit? First => _waiting.Min;
 
     /// <summary>Whether less of the party waits than an equal part of so much for each that waits.</summary>
     /// <param name="party">Who.</param>
@@ -55,12 +55,12 @@ internal sealed class FairOrder<T>
     /// <param name="bytes">What it counts for in the bound; at least 1.</param>
     /// <param name="item">The caller's own.</param>
     /// <param name="after">This turn is not served before that one, of the same party.</param>
-    public Turn Ask(PublicKey party, int weight, long cost, long bytes, T item, Turn? after = null)
+    public Permit Ask(PublicKey party, int weight, long cost, long bytes, T item, Permit? after = null)
     {
         Remember(bytes);
         Int128 start = _time.StartOf(party);
         Int128 end = FairTime.EndOf(start, cost, weight);
-        Turn turn = new(party, start, end, IsSmall(bytes) ? AheadMax : 0, _number++, bytes, item, after);
+        Permit turn = new(party, start, end, IsSmall(bytes) ? AheadMax : 0, _number++, bytes, item, after);
         _time.Charge(party, turn.End);
         _waiting.Add(turn);
         WaitingBytes += bytes;
@@ -69,7 +69,7 @@ internal sealed class FairOrder<T>
     }
 
     /// <summary>The next turn to be served; null when none waits, or none may be served now.</summary>
-    public Turn? Next()
+    public Permit? Next()
     {
         if (_waiting.Min is not { } next || !Fits(next))
         {
@@ -84,7 +84,7 @@ internal sealed class FairOrder<T>
     }
 
     /// <summary>A turn was served, or whoever asked wants it no more; what it cost stays spent.</summary>
-    public void End(Turn turn)
+    public void End(Permit turn)
     {
         if (_serving.Remove(turn))
         {
@@ -98,7 +98,7 @@ internal sealed class FairOrder<T>
         Advance();
     }
 
-    private void StopWaiting(Turn turn)
+    private void StopWaiting(Permit turn)
     {
         if (_waiting.Remove(turn))
         {
@@ -111,7 +111,7 @@ internal sealed class FairOrder<T>
     }
 
     /// <summary>A small turn that is next does not wait until a large one ends; all of these together get as much again as the bound.</summary>
-    private bool Fits(Turn next) => Bytes < BytesMax || _serving.Count < TurnsMin || (next.IsSmall && Bytes < 2 * BytesMax);
+    private bool Fits(Permit next) => Bytes < BytesMax || _serving.Count < TurnsMin || (next.IsSmall && Bytes < 2 * BytesMax);
 
     /// <summary>Below three quarters of the turn that a byte lies in on average: those who want much determine it, and where all turns are of one size none is small.</summary>
     private bool IsSmall(long bytes) => bytes * _sizes <= 0.75 * _squares;
@@ -135,12 +135,12 @@ internal sealed class FairOrder<T>
     }
 
     /// <summary>A place in the order.</summary>
-    internal sealed class Turn(PublicKey party, Int128 start, Int128 end, long ahead, long number, long bytes, T item, Turn? after)
+    internal sealed class Permit(PublicKey party, Int128 start, Int128 end, long ahead, long number, long bytes, T item, Permit? after)
     {
         /// <summary>Equal places: who asked first.</summary>
-        public static readonly IComparer<Turn> ByPlace = Comparer<Turn>.Create((left, right) => (left._place, left._number).CompareTo((right._place, right._number)));
+        public static readonly IComparer<Permit> ByPlace = Comparer<Permit>.Create((left, right) => (left._place, left._number).CompareTo((right._place, right._number)));
 
-        public static readonly IComparer<Turn> ByStart = Comparer<Turn>.Create((left, right) => (left.Start, left._number).CompareTo((right.Start, right._number)));
+        public static readonly IComparer<Permit> ByStart = Comparer<Permit>.Create((left, right) => (left.Start, left._number).CompareTo((right.Start, right._number)));
 
         private readonly Int128 _place = Int128.Max(FairTime.EndOf(end, -ahead, 1), after?._place ?? 0);
         private readonly long _number = number;

@@ -25,13 +25,13 @@ internal sealed class WaitingMemory(long bytesMax, SharedLimit.Share? share = nu
         long all = Interlocked.Add(ref _bytes, bytes);
         if ((share?.IsExceededBy(bytes) ?? all > bytesMax) && bytes > SmallBytesMax)
         {
-            Release(bytes);
+            Free(bytes);
             string why = share?.Refusal ?? "The witness has no memory for more batches that wait for admission.";
             throw new RpcException(new Status(StatusCode.Unavailable, $"{why} Open the call again."));
         }
     }
 
-    public void Release(long bytes)
+    public void Free(long bytes)
     {
         share?.Add(-bytes);
         Interlocked.Add(ref _bytes, -bytes);

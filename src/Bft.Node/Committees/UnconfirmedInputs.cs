@@ -17,7 +17,7 @@ internal sealed class UnconfirmedInputs(Predicate<VerifiedCertificate> believes)
 
     public bool IsEmpty => _fetches.Count == 0 && _tips.Count == 0;
 
-    public bool TryHold(CoreInput input)
+    public bool TryDefer(CoreInput input)
     {
         bool isUnconfirmed = !IsBelieved(input);
         if (input.Fetch is { } order && (isUnconfirmed || _fetches.ContainsKey(order)))
@@ -39,7 +39,7 @@ internal sealed class UnconfirmedInputs(Predicate<VerifiedCertificate> believes)
     public void OnTick() => _tick++;
 
     /// <summary>Passes on the inputs that may be applied now.</summary>
-    public void Release(Action<CoreInput> apply)
+    public void Resume(Action<CoreInput> apply)
     {
         foreach ((FetchOrder order, Queue<CoreInput> waiting) in _fetches.ToArray())
         {
@@ -63,7 +63,7 @@ internal sealed class UnconfirmedInputs(Predicate<VerifiedCertificate> believes)
             }
             else if (_tick - since > TipTicksMax)
             {
-                tip.Release();
+                tip.Free();
             }
             else
             {
@@ -79,7 +79,7 @@ internal sealed class UnconfirmedInputs(Predicate<VerifiedCertificate> believes)
         while (waiting?.TryDequeue(out CoreInput? input) == true)
         {
             (input as BatchInput)?.Batch.BodyOwner?.Dispose();
-            input.Release();
+            input.Free();
         }
     }
 

@@ -19,9 +19,9 @@ internal sealed class CommitBodies
     public void Keep(CoreInput input) => _inputs.Add(input);
 
     /// <summary>Looks among the last few: a batch that was recorded was recorded just now.</summary>
-    public bool Holds(VerifiedBatch batch) => _batches.LastIndexOf(batch) >= 0;
+    public bool Contains(VerifiedBatch batch) => _batches.LastIndexOf(batch) >= 0;
 
-    public void Release()
+    public void Free()
     {
         foreach (VerifiedBatch batch in _batches)
         {
@@ -30,7 +30,7 @@ internal sealed class CommitBodies
 
         foreach (CoreInput input in _inputs)
         {
-            input.Release();
+            input.Free();
         }
 
         foreach (Action answer in _answers)

@@ -28,7 +28,7 @@ internal abstract class CoreInput
     /// <summary>What answers it, made now and sent when all that is appended by now is durable; null for nothing.</summary>
     public virtual Action? Answer(BatchStore store) => null;
 
-    public void Release() => Grant?.Dispose();
+    public void Free() => Grant?.Dispose();
 
     /// <summary>Charges a publisher for what answers it. Unit: bytes.</summary>
     protected void Charge(long answerBytes) => (Grant as AdmissionQueue.Admission)?.OnAnswered(answerBytes);

@@ -15,7 +15,7 @@ internal sealed class WitnessCore
     private const long OwnCommitBytesMax = 256 * 1024;
 
     /// <summary>The peers' acks of such a commit wait so long for the publisher's certificate. For a late one, the driver's ticks set the limit.</summary>
-    private const int HoldMilliseconds = 4;
+    private const int AckDelayMs = 4;
 
     private readonly WitnessDriver _driver;
     private readonly CoreMailbox _mailbox;
@@ -80,7 +80,7 @@ internal sealed class WitnessCore
     {
         try
         {
-            while (!Turn())
+            while (!Step())
             {
             }
 
@@ -96,7 +96,7 @@ internal sealed class WitnessCore
     }
 
     /// <returns>True when the core has stopped.</returns>
-    private bool Turn()
+    private bool Step()
     {
         // Rounded up: the last fraction of a millisecond would otherwise be spun away.
         double tellInMs = _tellAt == long.MaxValue
@@ -157,8 +157,8 @@ internal sealed class WitnessCore
             }
         }
 
-        _tellAt = !_driver.IsHoldingAcks || _isCertificateLate ? long.MaxValue
-            : _tellAt == long.MaxValue ? _time.GetTimestamp() + (_time.TimestampFrequency * HoldMilliseconds / 1000)
+        _tellAt = !_driver.IsDelayingAcks || _isCertificateLate ? long.MaxValue
+            : _tellAt == long.MaxValue ? _time.GetTimestamp() + (_time.TimestampFrequency * AckDelayMs / 1000)
             : _tellAt;
         _ticks.Plan(_driver.TicksUntilDue);
         Busy.Add(begun);
@@ -170,7 +170,7 @@ internal sealed class WitnessCore
         Instruments?.OnWaited(Stage.Core, input.PostedAt);
         if (input is CertificateInput certificate && !_driver.IsStored(certificate.Slot))
         {
-            Instruments?.Backlog.OnCertificate(certificate.Slot);
+            Instruments?.UnstoredBatches.OnCertificate(certificate.Slot);
         }
 
         if (input is BatchInput batch)
@@ -194,7 +194,7 @@ internal sealed class WitnessCore
         }
 
         _driver.OnDurable(commit, isAlone);
-        if (_driver.OldestHeld == new Mark(commit.Mark))
+        if (_driver.OldestDelayed == new Mark(commit.Mark))
         {
             // The earlier acks are gone, so the time for these begins now.
             _tellAt = long.MaxValue;

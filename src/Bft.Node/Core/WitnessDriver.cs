@@ -21,7 +21,7 @@ internal sealed class WitnessDriver
     private readonly IWitnessOutputs _outputs;
     private readonly WitnessEffects _effects = new();
     private readonly Repairs _repairs;
-    private readonly HeldAcks _heldAcks;
+    private readonly DelayedAcks _delayedAcks;
     private readonly UnconfirmedInputs _unconfirmed;
     private readonly Func<StreamId, Sequence> _replicatedEnd;
     private readonly PublisherTips _publisherTips = new();
@@ -45,7 +45,7 @@ internal sealed class WitnessDriver
         _repairs = new Repairs(journal, store, outputs, () => role.Sources);
         _unconfirmed = new UnconfirmedInputs(certificate => role.Believes(certificate, _effects));
         Growth = new GrowthWatch(() => [.. role.UsedLimits(), .. Directory?.UsedLimits ?? []], outputs.Log);
-        _heldAcks = new HeldAcks(store);
+        _delayedAcks = new DelayedAcks(store);
         _replicatedEnd = role.Floors.ReplicatedEnd;
         role.FetchOnlyIf(stream => Space?.HasRoomFor(stream) != false);
         role.Floors.MayDelete = topic => journal.HasRetention(topic) || Directory?.MayDelete(topic) == true;
@@ -102,13 +102,13 @@ internal sealed class WitnessDriver
     public int UnflushedBatches => _open.Count + _sealed.Count;
 
     /// <summary>Acks wait for <see cref="TellPeers"/>.</summary>
-    public bool IsHoldingAcks => !_heldAcks.IsEmpty;
+    public bool IsDelayingAcks => !_delayedAcks.IsEmpty;
 
-    /// <inheritdoc cref="HeldAcks.Oldest"/>
-    public Mark? OldestHeld => _heldAcks.Oldest;
+    /// <inheritdoc cref="DelayedAcks.Oldest"/>
+    public Mark? OldestDelayed => _delayedAcks.Oldest;
 
     /// <inheritdoc cref="TickSchedule.Plan"/>
-    public int TicksUntilDue => _journal.IsIdle && _heldAcks.IsEmpty && _publisherTips.IsEmpty && _unconfirmed.IsEmpty
+    public int TicksUntilDue => _journal.IsIdle && _delayedAcks.IsEmpty && _publisherTips.IsEmpty && _unconfirmed.IsEmpty
         && _sync?.IsIdle != false && _repairs.IsIdle && Directory?.IsIdle != false && Quotas?.IsIdle != false && !IsCheckpointWanted
             ? _role.TicksUntilDue
             : 1;
@@ -163,9 +163,9 @@ internal sealed class WitnessDriver
         if (input is InquiryInput && !_isServingReaders)
         {
             // E10: its answer could hide what was certified. The publisher asks again.
-            input.Release();
+            input.Free();
         }
-        else if (_role.Committee.Epoch != Epoch.Zero && _unconfirmed.TryHold(input))
+        else if (_role.Committee.Epoch != Epoch.Zero && _unconfirmed.TryDefer(input))
         {
             Perform();
         }
@@ -176,15 +176,15 @@ internal sealed class WitnessDriver
 
         if (input is BatchAnswerInput)
         {
-            ReleaseConfirmed();
+            ApplyConfirmed();
         }
     }
 
-    private void ReleaseConfirmed()
+    private void ApplyConfirmed()
     {
         if (!_unconfirmed.IsEmpty)
         {
-            _unconfirmed.Release(ApplyNow);
+            _unconfirmed.Resume(ApplyNow);
             Perform();
         }
     }
@@ -217,7 +217,7 @@ internal sealed class WitnessDriver
         }
 
         BatchInput? brought = input as BatchInput;
-        if (brought is not null && _open.Count > recorded && _open.Holds(brought.Batch))
+        if (brought is not null && _open.Count > recorded && _open.Contains(brought.Batch))
         {
             _open.Keep(input);
             return;
@@ -229,7 +229,7 @@ internal sealed class WitnessDriver
             brought.Batch.BodyOwner?.Dispose();
         }
 
-        input.Release();
+        input.Free();
     }
 
     /// <summary>S5: a batch without room counts as lost on its way, so it is sent or fetched again.</summary>
@@ -249,19 +249,19 @@ internal sealed class WitnessDriver
         _served?.Update();
         Purge();
         _role.OnTick(nowMs, _effects);
-        if (_heldAcks.OnTick())
+        if (_delayedAcks.OnTick())
         {
             TellPeers();
         }
 
-        if (_effects.PeerHeartbeat is not null && _heldAcks.TakeUntold() is { } last)
+        if (_effects.PeerHeartbeat is not null && _delayedAcks.TakeUntold() is { } last)
         {
             Outgoing.Tell(null, last, _outputs);
         }
 
         Perform();
         _unconfirmed.OnTick();
-        ReleaseConfirmed();
+        ApplyConfirmed();
         _publisherTips.TellTo(_outputs);
         _sync?.OnTick();
         _served?.Update();
@@ -300,7 +300,7 @@ internal sealed class WitnessDriver
     /// <summary>Acks for the peers were held long enough. The host calls it a few milliseconds after <see cref="OnDurable"/>; else the second tick does.</summary>
     public void TellPeers()
     {
-        foreach (AckBundle acks in _heldAcks.Take())
+        foreach (AckBundle acks in _delayedAcks.Take())
         {
             Outgoing.Tell(null, acks, _outputs);
         }
@@ -317,9 +317,9 @@ internal sealed class WitnessDriver
             _role.OnDurable(new Mark(commit.Mark), _effects);
         }
 
-        _sealed.Release();
+        _sealed.Free();
         Perform(isAlone);
-        _heldAcks.DropStored();
+        _delayedAcks.DropStored();
         if (!isAlone)
         {
             TellPeers();
@@ -389,7 +389,7 @@ internal sealed class WitnessDriver
 #endif
         if (_effects.LostMemory is not null || _effects.NewCommittee is not null)
         {
-            _heldAcks.Clear();
+            _delayedAcks.Clear();
         }
 
         if (_effects.NewCommittee is { } committee)
@@ -404,7 +404,7 @@ internal sealed class WitnessDriver
 
         if (isAlone)
         {
-            _heldAcks.Hold(_effects.PeerAcks);
+            _delayedAcks.Delay(_effects.PeerAcks);
         }
 
         foreach (WitnessRecord record in _effects.Records)

@@ -11,7 +11,7 @@ internal sealed class FailedCalls(ILogger log)
     public const int LinesMax = 20;
 
     /// <summary>The same for callers that proved no key, so that they cannot hide what clients do wrong.</summary>
-    public const int StrangersLinesMax = LinesMax / 2;
+    public const int UnauthenticatedLinesMax = LinesMax / 2;
 
     /// <summary>The same for one key or address.</summary>
     public const int LinesPerPartyMax = 5;
@@ -39,7 +39,7 @@ internal sealed class FailedCalls(ILogger log)
                 _told.Dequeue();
             }
 
-            if (_told.Count >= (key is null ? StrangersLinesMax : LinesMax)
+            if (_told.Count >= (key is null ? UnauthenticatedLinesMax : LinesMax)
                 || _told.Count(told => told.Party == party) >= LinesPerPartyMax
                 || _told.Any(told => told.Party == party && told.Reason == reason))
             {

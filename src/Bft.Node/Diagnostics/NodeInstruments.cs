@@ -65,7 +65,7 @@ internal sealed class NodeInstruments : IDisposable
 
     public CertificationTimes Certifications { get; }
 
-    public Backlog Backlog { get; } = new();
+    public UnstoredBatches UnstoredBatches { get; } = new();
 
     /// <summary>Returns a label whose value is an enum's name in snake case.</summary>
     public static KeyValuePair<string, object?> Tag<T>(string name, T value)
@@ -85,7 +85,7 @@ internal sealed class NodeInstruments : IDisposable
     {
         foreach (StreamId stream in effects.Dropped)
         {
-            Backlog.Forget(stream);
+            UnstoredBatches.Forget(stream);
         }
 
         foreach (WitnessRecord record in effects.Records)
@@ -99,7 +99,7 @@ internal sealed class NodeInstruments : IDisposable
         foreach (StoredTip tip in effects.StoredTips)
         {
             Certifications.OnStored(tip);
-            Backlog.OnStored(tip.Certificate.Batch.Slot);
+            UnstoredBatches.OnStored(tip.Certificate.Batch.Slot);
         }
 
         foreach (PublisherRefusal refusal in effects.Refusals)

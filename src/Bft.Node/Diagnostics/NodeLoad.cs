@@ -11,7 +11,7 @@ internal sealed class NodeLoad(
         instruments.Certifications.Count,
         instruments.Certifications.Microseconds,
         Enum.GetValues<Stage>().Sum(LengthOf),
-        instruments.Backlog.Count(store));
+        instruments.UnstoredBatches.Count(store));
 
     public int LengthOf(Stage stage) => stage switch
     {

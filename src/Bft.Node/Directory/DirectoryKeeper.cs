@@ -27,7 +27,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
 
     private const int RecordsPerWork = 128;
 
-    /// <summary>A1, D2: the backlog of the keys that are no admins, whose changes only promise and close.</summary>
+    /// <summary>A1, D2: the unread changes of the keys that are no admins, whose changes only promise and close.</summary>
     private const string Nobody = "";
 
     private readonly DirectoryState _state;
@@ -39,9 +39,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
     private readonly Func<ClusterFile> _cluster;
     private readonly Action<ClusterDirectory> _apply;
     private readonly ILogger _log;
-    private readonly Dictionary<string, DirectoryBacklog> _backlogs = new(StringComparer.Ordinal); // by organisation
+    private readonly Dictionary<string, UnreadChanges> _unread = new(StringComparer.Ordinal); // by organisation
     private readonly Dictionary<StreamId, DirectoryStream> _streams = []; // bound: the topic's streams
-    private readonly HashSet<StreamId> _strangers = []; // the same
+    private readonly HashSet<StreamId> _foreignStreams = []; // the same
     private readonly Dictionary<Topic, ulong> _purges = []; // bound: the directory's records
     private volatile Dictionary<PublicKey, long> _bytes = [];
     private long _ignored;
@@ -93,7 +93,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     public IEnumerable<Slot> Tips => _state.Promises.Tips.Concat(AdminTips).Concat(_state.Void.Tips);
 
     /// <summary>D2: peers of 0.4.0 do not name the changes of former admins, so a witness checks that it has read its own.</summary>
-    public bool HasReadVoid => _backlogs[Nobody].IsEmpty;
+    public bool HasReadVoid => _unread[Nobody].IsEmpty;
 
     public IEnumerable<Slot> AdminTips => _state.Tips;
 
@@ -183,7 +183,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
 #endif
         if (managed is null)
         {
-            _strangers.Add(header.Id);
+            _foreignStreams.Add(header.Id);
             Count();
         }
 
@@ -191,11 +191,11 @@ internal sealed class DirectoryKeeper : IDirectoryView
         {
             DirectoryStream stream = _streams[header.Id] = _streams.GetValueOrDefault(header.Id)
                 ?? new DirectoryStream(log, managed is null ? _state.Void.NextOf(header.Id) : _state.NextOf(header));
-            _backlogs[managed?.Name ?? Nobody].Add(stream);
+            _unread[managed?.Name ?? Nobody].Add(stream);
         }
     }
 
-    public bool IsIdle => _purges.Count == 0 && _backlogs.Values.All(static backlog => backlog.IsEmpty && backlog.Credit >= 0);
+    public bool IsIdle => _purges.Count == 0 && _unread.Values.All(static unread => unread.IsEmpty && unread.Credit >= 0);
 
     public void OnTick(long nowMs)
     {
@@ -207,7 +207,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
             return;
         }
 
-        int busy = _backlogs.Values.Count(backlog => !backlog.IsEmpty || backlog.Credit < 0);
+        int busy = _unread.Values.Count(unread => !unread.IsEmpty || unread.Credit < 0);
         if (busy > 0 && WorkPerTick > 0)
         {
             TakeTurns(Math.Max(1, WorkPerTick / busy));
@@ -227,7 +227,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         foreach (string owner in due.Select(purge => _state.Ownership.OwnerOf(purge.Topic.Name)?.Name)
             .OfType<string>().Distinct(StringComparer.Ordinal))
         {
-            _backlogs[owner].Credit -= _store.StreamCount / RecordsPerWork;
+            _unread[owner].Credit -= _store.StreamCount / RecordsPerWork;
         }
 
         return due;
@@ -279,14 +279,14 @@ internal sealed class DirectoryKeeper : IDirectoryView
         Record(_state.Use(ownership));
         OwnerOf = Organisations > 1 ? topic => ownership.OwnerOf(topic.Name)?.Name : null;
         _streams.Clear();
-        _backlogs.Clear();
+        _unread.Clear();
         Memory.EndReservations();
         _purges.Clear();
-        _strangers.Clear();
-        _backlogs[Nobody] = new DirectoryBacklog();
+        _foreignStreams.Clear();
+        _unread[Nobody] = new UnreadChanges();
         foreach (Organisation one in ownership.Organisations)
         {
-            _backlogs[one.Name] = new DirectoryBacklog();
+            _unread[one.Name] = new UnreadChanges();
             Memory.SetUsed(one.Name, _state.MemoryOf(one.Name));
         }
 
@@ -295,15 +295,15 @@ internal sealed class DirectoryKeeper : IDirectoryView
             OnStored(log.Header);
         }
 
-        foreach (DirectoryBacklog backlog in _backlogs.Values)
+        foreach (UnreadChanges unread in _unread.Values)
         {
-            Read(backlog, long.MaxValue);
+            Read(unread, long.MaxValue);
         }
 
         Evaluate();
-        if (_strangers.Count > 0)
+        if (_foreignStreams.Count > 0)
         {
-            _log.DirectoryStrangers(_strangers.Count);
+            _log.DirectoryStrangers(_foreignStreams.Count);
         }
 
         DirectoryEntry[] closed = [.. ownership.Organisations.SelectMany(one => Applied.ClosedIn(one.Name))];
@@ -322,20 +322,20 @@ internal sealed class DirectoryKeeper : IDirectoryView
     private void TakeTurns(int workOfEach)
     {
         bool hasRead = false;
-        foreach ((string organisation, DirectoryBacklog backlog) in _backlogs)
+        foreach ((string organisation, UnreadChanges unread) in _unread)
         {
-            backlog.Credit = Math.Min(backlog.Credit + workOfEach, workOfEach);
+            unread.Credit = Math.Min(unread.Credit + workOfEach, workOfEach);
 #if PLANTED
-            if (Planted.Is("directory-holds-up-removal") && _backlogs.Values.Any(other => other.Credit < 0))
+            if (Planted.Is("directory-holds-up-removal") && _unread.Values.Any(other => other.Credit < 0))
             {
                 continue;
             }
 #endif
-            if (backlog is { IsEmpty: false, Credit: > 0 })
+            if (unread is { IsEmpty: false, Credit: > 0 })
             {
                 // An evaluation costs the same however much is new, so a large organisation reads more for each.
                 int evaluation = _state.SizeOf(organisation) / RecordsPerWork;
-                backlog.Credit -= evaluation + Read(backlog, Math.Max(backlog.Credit, evaluation));
+                unread.Credit -= evaluation + Read(unread, Math.Max(unread.Credit, evaluation));
                 hasRead = true;
             }
         }
@@ -348,10 +348,10 @@ internal sealed class DirectoryKeeper : IDirectoryView
     }
 
     /// <summary>Reads changes until it has done so much work, and returns the work that it has done.</summary>
-    private long Read(DirectoryBacklog backlog, long workMax)
+    private long Read(UnreadChanges unread, long workMax)
     {
         long work = 0;
-        while (work < workMax && backlog.TryRead(_tick) is var (statement, body))
+        while (work < workMax && unread.TryRead(_tick) is var (statement, body))
         {
             work += Take(statement, body);
         }
@@ -366,7 +366,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         Record(saved);
         int consents = events.Exists(one => one.Entry?.NeedsConsent == true) ? _cluster().Committee.Size.Quorum : 0;
         int work = 1 + events.Count(one => one.Entry is DirectoryClient or RetiredKey) + consents;
-        if (_strangers.Contains(statement.Header.Id))
+        if (_foreignStreams.Contains(statement.Header.Id))
         {
             return work + (body.Length / DirectoryChange.RecordBytesMax);
         }
@@ -416,5 +416,5 @@ internal sealed class DirectoryKeeper : IDirectoryView
         }
     }
 
-    private void Count() => Volatile.Write(ref _ignored, _state.Ignored + _strangers.Count);
+    private void Count() => Volatile.Write(ref _ignored, _state.Ignored + _foreignStreams.Count);
 }

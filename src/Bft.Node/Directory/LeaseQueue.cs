@@ -13,7 +13,7 @@ internal sealed class LeaseQueue(ulong firstTerm)
 
     // A released ticket stays until it expires, so that a delayed question cannot bring it back.
     private readonly Dictionary<ulong, (LeaseStep Step, long ExpiresAt)> _tickets = []; // bound: TicketsMax
-    private ulong? _holder;
+    private ulong? _owner;
     private ulong _term = firstTerm;
 
     /// <summary>Is set when the lease changes hands.</summary>
@@ -40,17 +40,17 @@ internal sealed class LeaseQueue(ulong firstTerm)
                 _tickets[ticket] = (step, nowMs + LifetimeMs);
             }
 
-            ulong? next = _holder is { } holder && StepOf(holder) == LeaseStep.Renew
+            ulong? next = _owner is { } holder && StepOf(holder) == LeaseStep.Renew
                 ? holder
                 : _tickets.Keys.Where(known => StepOf(known) != LeaseStep.Release).Min(known => (ulong?)known);
-            if (next != _holder)
+            if (next != _owner)
             {
-                _holder = next;
+                _owner = next;
                 _term++;
                 Changed.Set();
             }
 
-            return _holder == ticket ? _term : null;
+            return _owner == ticket ? _term : null;
         }
     }
 

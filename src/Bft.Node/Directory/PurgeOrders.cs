@@ -24,7 +24,7 @@ internal sealed class PurgeOrders(BatchStore store, ISignatureScheme scheme)
     /// <summary>Reads on, and returns the purges that are both ordered and made by a peer.</summary>
     public PurgeMark[] OnTick(WitnessRole role)
     {
-        if (!role.Purges.HasPurgeClaims)
+        if (!role.Purges.HasReports)
         {
             _waited = 0;
             return [];
@@ -45,7 +45,7 @@ internal sealed class PurgeOrders(BatchStore store, ISignatureScheme scheme)
         _ordered.RemoveWhere(order => order.Counter <= store.PurgedUpTo(order.Topic));
 
         // The next order is made whole, so a liar cannot cause a record for each millisecond on the way to it.
-        return [.. _ordered.Where(order => role.Purges.PurgeClaimedIn(order.Topic) > store.PurgedUpTo(order.Topic))
+        return [.. _ordered.Where(order => role.Purges.HighestReportedIn(order.Topic) > store.PurgedUpTo(order.Topic))
             .OrderBy(order => order.Counter).DistinctBy(order => order.Topic)];
     }
 

@@ -78,7 +78,7 @@ internal sealed class DataCheck(string directory, ClusterFile cluster, string? t
         Committee committee = CommitteeFiles.LoadCopy(Path.Combine(directory, ClusterFile.ChainFileName), cluster.Committee);
         UntouchedDisk disk = new(directory);
         SegmentTier? tier = objects is null ? null
-            : new(disk, new TierOptions(objects, long.MaxValue, Tiering.OwnerOf(witness, committee), "", Task.Run)) { IsClaimed = true };
+            : new(disk, new TierOptions(objects, long.MaxValue, Tiering.OwnerOf(witness, committee), "", Task.Run)) { IsOwnerConfirmed = true };
 
         // A replay signs nothing, so any key will do.
         using Ed25519Signer key = new(RandomNumberGenerator.GetBytes(Ed25519Signer.SeedLength));

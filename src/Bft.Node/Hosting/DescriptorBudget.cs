@@ -17,11 +17,11 @@ internal static class DescriptorBudget
     private const int ConnectionsPerPeer = 2;
 
     private const int ClientConnectionsMin = 10;
-    private const int StrangersMin = 4;
+    private const int UnauthenticatedMin = 4;
     private const int SegmentsMin = 4;
 
     /// <summary>More than twice the number of connections that one client process opens at a time.</summary>
-    private const int FewStrangers = 64;
+    private const int FewUnauthenticated = 64;
 
     /// <summary>Refuses a limit that is too low for the smallest cluster, while the runtime can still load assemblies.</summary>
     /// <exception cref="NodeFailure">The limit is too low.</exception>
@@ -57,8 +57,8 @@ internal static class DescriptorBudget
     {
         ConnectionsMax = Scale(
             edge.ConnectionsMax, share, Math.Max(EdgePolicy.ConnectionsMin, (ConnectionsPerPeer * peers) + ClientConnectionsMin)),
-        StrangersMax = Scale(edge.StrangersMax, share, Math.Max(StrangersMin, peers)),
-        OpeningGrace = share < 1 && edge.StrangersMax * share < FewStrangers ? edge.HelloTimeout / 2 : edge.OpeningGrace,
+        StrangersMax = Scale(edge.StrangersMax, share, Math.Max(UnauthenticatedMin, peers)),
+        OpeningGrace = share < 1 && edge.StrangersMax * share < FewUnauthenticated ? edge.HelloTimeout / 2 : edge.OpeningGrace,
     };
 
     private static NodeOptions Scaled(NodeOptions options, double share, int peers) => options with

@@ -92,11 +92,11 @@ public sealed record EdgeLimits
     /// reconnect after this time.
     /// </summary>
     /// <value>The default is 2 minutes.</value>
-    public TimeSpan StrangerPatience { get; init; } = TimeSpan.FromMinutes(2);
+    public TimeSpan UnauthenticatedTimeout { get; init; } = TimeSpan.FromMinutes(2);
 
     /// <summary>The maximum number of request bytes that a connection may send before it authenticates.</summary>
     /// <value>The default is 64 KiB.</value>
-    public int StrangerBytesMax { get; init; } = 64 * KiB;
+    public int UnauthenticatedBytesMax { get; init; } = 64 * KiB;
 
     /// <summary>The maximum number of open calls on all connections together.</summary>
     /// <value>The default is 4,096.</value>
@@ -137,7 +137,7 @@ public sealed record EdgeLimits
 
     /// <summary>The equivalent of <see cref="FramesPerSecond"/> for a connection that has not authenticated.</summary>
     /// <value>The default is 200 per second.</value>
-    public int StrangerFramesPerSecond { get; init; } = 200;
+    public int UnauthenticatedFramesPerSecond { get; init; } = 200;
 
     /// <summary>
     /// The maximum number of request bytes, on all connections together, that have arrived but have not been read yet.
@@ -151,7 +151,7 @@ public sealed record EdgeLimits
     /// it also does not expire while each such period brings another 16 KiB of the message.
     /// </summary>
     /// <value>The default is 30 seconds.</value>
-    public TimeSpan MessagePatience { get; init; } = TimeSpan.FromSeconds(30);
+    public TimeSpan MessageTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// The offence score at which a key or address is banned. Each protocol violation adds between 0.25 and 10,

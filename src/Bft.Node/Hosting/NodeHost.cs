@@ -178,7 +178,7 @@ public static class NodeHost
         tiering?.Register(instruments.Meter);
         journal.SeparateRun();
         StorageClock clock = new(new ClockHost(FileDisk.At(options.DataDirectory), time), () => journal.ClockMs);
-        ListCall listings = new(new Catalog(store, clock), store, quotas.Consumers, mailbox, options.Edge.MessagePatience, time);
+        ListCall listings = new(new Catalog(store, clock), store, quotas.Consumers, mailbox, options.Edge.MessageTimeout, time);
         Sessions sessions = new(identity, options.Edge, limiter);
         await using WebApplication app = GrpcServer.Build(
             identity,

@@ -11,7 +11,7 @@ namespace Bft.Node;
 /// <remarks>Its index and address stay. The committee, the policies, the addresses of others and the TLS certificate may be replaced while it runs. Thread-safe.</remarks>
 internal sealed class NodeIdentity : IDisposable
 {
-    private readonly Lock _gate = new();
+    private readonly Lock _lock = new();
     private readonly EdgePolicy _edgeAtStart;
     private volatile Replaceable _current;
     private volatile bool _gotKeyLate;
@@ -102,7 +102,7 @@ internal sealed class NodeIdentity : IDisposable
         ClusterFile now = read.With(Committee);
         TlsCertificate certificate = TlsCertificate.Load(options, now.EntryOf(Index) ?? Self, now.ListedOf(Index) is not null);
         Ed25519Signer[] keys = WithNextKey(_current.Keys, options);
-        lock (_gate)
+        lock (_lock)
         {
             // The core looks for its key when an epoch begins, so it misses one that comes afterwards.
             _gotKeyLate |= keys.Skip(_current.Keys.Length).Any(key => Committee.IndexOf(key.PublicKey) is not null);
@@ -153,7 +153,7 @@ internal sealed class NodeIdentity : IDisposable
     /// <summary>The core has adopted a committee.</summary>
     public void MoveTo(Committee committee)
     {
-        lock (_gate)
+        lock (_lock)
         {
             _current = _current with { Cluster = Cluster.With(committee) };
         }
@@ -162,7 +162,7 @@ internal sealed class NodeIdentity : IDisposable
     /// <summary>The core has evaluated the directory.</summary>
     public void Use(ClusterDirectory directory)
     {
-        lock (_gate)
+        lock (_lock)
         {
             _current = _current with { Cluster = Cluster.With(directory) };
         }

@@ -11,7 +11,7 @@ namespace Bft.Node;
 internal sealed class ListCall(Catalog catalog, BatchStore store, ConsumerPositions consumers, CoreMailbox core, TimeSpan queryTimeout, TimeProvider time)
 #pragma warning restore CA1001
 {
-    private readonly SemaphoreSlim _turn = new(1);
+    private readonly SemaphoreSlim _permit = new(1);
     private readonly ConcurrentDictionary<object, SemaphoreSlim> _askers = new(); // bound: the keys that have had a right
 
     /// <exception cref="RpcException">The query is malformed or late, or the caller may not read its topic.</exception>
@@ -68,7 +68,7 @@ internal sealed class ListCall(Catalog catalog, BatchStore store, ConsumerPositi
         IEnumerator<ListingFrame>? frames = null;
         for (bool isLast = false; !isLast;)
         {
-            await _turn.WaitAsync(cancellationToken);
+            await _permit.WaitAsync(cancellationToken);
             try
             {
                 frames ??= answer().GetEnumerator();
@@ -76,7 +76,7 @@ internal sealed class ListCall(Catalog catalog, BatchStore store, ConsumerPositi
             }
             finally
             {
-                _turn.Release();
+                _permit.Release();
             }
 
             await writer.WriteAsync(frames.Current);

@@ -17,14 +17,14 @@ internal sealed class PendingWriteBacks
 {
     public const int StreamsPerClientMax = 64;
 
-    private readonly Lock _gate = new();
+    private readonly Lock _lock = new();
     private readonly SortedDictionary<StreamId, List<Entry>> _streams = [];
     private readonly Dictionary<PublicKey, int> _entries = []; // bound: the cluster's clients
 
     /// <summary>Lists who waits for which stream, once for each call, for the simulator's checkers.</summary>
     public List<(PublicKey Client, StreamId Stream)> List()
     {
-        lock (_gate)
+        lock (_lock)
         {
             return [.. _streams.SelectMany(stream => stream.Value.Select(entry => (entry.Client, stream.Key)))];
         }
@@ -36,7 +36,7 @@ internal sealed class PendingWriteBacks
     /// <param name="reply">Its call: answers and questions go there.</param>
     public bool TryEnter(BatchRef batch, PublicKey client, Action<IPublishReply, int> reply)
     {
-        lock (_gate)
+        lock (_lock)
         {
             if (!_streams.TryGetValue(batch.Stream, out List<Entry>? entries))
             {
@@ -89,7 +89,7 @@ internal sealed class PendingWriteBacks
             entry.Reply(frame, FrameBytes.Overhead + frame.Certificate.Length);
         }
 
-        lock (_gate)
+        lock (_lock)
         {
             Remove(tip.Stream, entry => entry.Top <= tip.Sequence);
         }
@@ -98,7 +98,7 @@ internal sealed class PendingWriteBacks
     /// <summary>A call is over.</summary>
     public void Leave(Action<IPublishReply, int> reply)
     {
-        lock (_gate)
+        lock (_lock)
         {
             foreach (StreamId stream in _streams.Keys.ToArray())
             {
@@ -109,7 +109,7 @@ internal sealed class PendingWriteBacks
 
     private Entry[] Of(StreamId stream)
     {
-        lock (_gate)
+        lock (_lock)
         {
             return _streams.TryGetValue(stream, out List<Entry>? entries) ? [.. entries] : [];
         }

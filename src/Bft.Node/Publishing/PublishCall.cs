@@ -42,7 +42,7 @@ internal sealed class PublishCall(
                     {
                         _waiting.Dequeue();
                         _waitingBytes -= first.Admission.Cost.Bytes;
-                        memory.Release(first.Admission.Cost.MemoryBytes);
+                        memory.Free(first.Admission.Cost.MemoryBytes);
                         Take(first);
                         continue;
                     }
@@ -99,7 +99,7 @@ internal sealed class PublishCall(
         }
         catch
         {
-            memory.Release(cost.MemoryBytes);
+            memory.Free(cost.MemoryBytes);
             throw;
         }
 
@@ -127,7 +127,7 @@ internal sealed class PublishCall(
         }
 
         _carrier = null;
-        memory.Release(carrier.Batch.Body.Length);
+        memory.Free(carrier.Batch.Body.Length);
         return carrier;
     }
 
@@ -215,7 +215,7 @@ internal sealed class PublishCall(
 
     private void Drop(Asked asked)
     {
-        memory.Release(asked.Admission.Cost.MemoryBytes);
+        memory.Free(asked.Admission.Cost.MemoryBytes);
         asked.Admission.Dispose();
     }
 

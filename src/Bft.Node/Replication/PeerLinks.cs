@@ -13,7 +13,7 @@ internal sealed class PeerLinks : IDisposable
 
     private readonly NodeIdentity _identity;
     private readonly Func<WitnessIndex, PeerLink> _newLink;
-    private readonly Lock _gate = new();
+    private readonly Lock _lock = new();
     private readonly Dictionary<PeerLink, CancellationTokenSource> _stops = []; // bound: the links
     private readonly List<Task> _running = []; // bound: the links, and those that are ending
     private volatile PeerLink[] _links = [];
@@ -39,7 +39,7 @@ internal sealed class PeerLinks : IDisposable
     /// <param name="reconnects">Whether the links that stay are replaced too.</param>
     public void Update(bool reconnects)
     {
-        lock (_gate)
+        lock (_lock)
         {
             ClusterFile cluster = _identity.Cluster;
             PeerLink[] before = _links;
@@ -85,7 +85,7 @@ internal sealed class PeerLinks : IDisposable
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        lock (_gate)
+        lock (_lock)
         {
             _stopping = cancellationToken;
             StartLinks();
@@ -93,7 +93,7 @@ internal sealed class PeerLinks : IDisposable
 
         await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Task[] running;
-        lock (_gate)
+        lock (_lock)
         {
             running = [.. _running];
         }
@@ -103,7 +103,7 @@ internal sealed class PeerLinks : IDisposable
 
     public void Dispose()
     {
-        lock (_gate)
+        lock (_lock)
         {
             foreach (CancellationTokenSource stop in _stops.Values)
             {

@@ -55,7 +55,7 @@ internal sealed class RepairValidator(ClusterFile cluster, ISignatureScheme sche
         }
 
         _bodies.Clear();
-        foreach (VerifiedStatement statement in statements.Where(statement => order.Holds(statement.Sequence)))
+        foreach (VerifiedStatement statement in statements.Where(statement => order.Contains(statement.Sequence)))
         {
             if (log.KnownDigest(statement.Sequence) is { } known && known != statement.Digest)
             {

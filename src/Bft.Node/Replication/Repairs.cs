@@ -18,7 +18,7 @@ internal sealed record RepairOrder(StreamId Stream, Sequence From, Sequence To, 
     /// <summary>The digest of the one batch that is wanted, which the peer may have without a certificate (W6).</summary>
     public Digest? Batch { get; init; }
 
-    public bool Holds(Sequence sequence) => sequence >= From && sequence <= To;
+    public bool Contains(Sequence sequence) => sequence >= From && sequence <= To;
 }
 
 /// <summary>Has what is damaged here fetched from one peer after the other (W8), and puts it into the journal again. On the core's thread.</summary>
@@ -202,6 +202,6 @@ internal sealed class Repairs(WitnessJournal journal, BatchStore store, IWitness
 
     private StreamLog? Find(RepairOrder order) => Find(new DamagedPart(order.Stream, order.To));
 
-    private bool IsWanted(RepairOrder order, StreamLog log, VerifiedStatement statement) => order.Holds(statement.Sequence)
+    private bool IsWanted(RepairOrder order, StreamLog log, VerifiedStatement statement) => order.Contains(statement.Sequence)
         && log.HasStatement(statement.Sequence) && store.Damages.Contains(new DamagedPart(order.Stream, statement.Sequence));
 }

@@ -24,6 +24,6 @@ internal sealed class AuthenticatedCaller(PublicKey client, WitnessIndex? peer, 
     public void Offend(double weight, string why)
     {
         limiter.Offend(Client, weight, why);
-        Sessions.ThrowIfHeldOff(limiter, Client);
+        Sessions.ThrowIfBanned(limiter, Client);
     }
 }

@@ -57,12 +57,12 @@ internal sealed class Bans<TKey>(EdgeLimits limits)
                 return true;
             }
 
-            if (nowMs < node.Value.LaneAtMs)
+            if (nowMs < node.Value.NextEntryAtMs)
             {
                 return false;
             }
 
-            node.Value.LaneAtMs = nowMs + (1000 / limits.BannedEntriesPerSecond);
+            node.Value.NextEntryAtMs = nowMs + (1000 / limits.BannedEntriesPerSecond);
             return true;
         }
     }
@@ -97,7 +97,7 @@ internal sealed class Bans<TKey>(EdgeLimits limits)
 
         public long UntilMs { get; set; }
 
-        public long LaneAtMs { get; set; }
+        public long NextEntryAtMs { get; set; }
 
         public int Level { get; set; }
 

@@ -10,10 +10,10 @@ namespace Bft.Node;
 /// <summary>The body of one request: tells its connection what was taken of it, and since when a message in it is unfinished.</summary>
 internal sealed class BodyReader(PipeReader inner, ConnectionState state, int stream) : TappedReader(inner), IRequestBodyPipeFeature
 {
-    /// <summary>Bytes a second that a message comes with at least, after <see cref="EdgeLimits.MessagePatience"/>.</summary>
+    /// <summary>Bytes a second that a message comes with at least, after <see cref="EdgeLimits.MessageTimeout"/>.</summary>
     private const int SlowestBytesPerSecond = 16 * 1024;
 
-    /// <summary>A slower message of an authenticated caller must grow by this much in each <see cref="EdgeLimits.MessagePatience"/>.</summary>
+    /// <summary>A slower message of an authenticated caller must grow by this much in each <see cref="EdgeLimits.MessageTimeout"/>.</summary>
     private const int GrowthBytesMin = 16 * 1024;
 
     private volatile StrongBox<PublicKey>? _caller;

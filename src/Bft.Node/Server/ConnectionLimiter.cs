@@ -88,8 +88,8 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log, TimeProv
         List<ConnectionState> lingering;
         lock (_lock)
         {
-            overdue = [.. _connections.SelectMany(state => state.Bodies).Where(body => body.IsOverdue(nowMs, limits.MessagePatience))];
-            lingering = [.. _waiting.Where(state => nowMs - state.WaitingSinceMs > limits.StrangerPatience.TotalMilliseconds)];
+            overdue = [.. _connections.SelectMany(state => state.Bodies).Where(body => body.IsOverdue(nowMs, limits.MessageTimeout))];
+            lingering = [.. _waiting.Where(state => nowMs - state.WaitingSinceMs > limits.UnauthenticatedTimeout.TotalMilliseconds)];
         }
 
         foreach (BodyReader body in overdue)

@@ -13,7 +13,7 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
     private const int HelloTimeoutsMax = 6;
 
     private readonly UnreadRequests _unread = new(4 * limits.CallsPerConnectionMax, Math.Max(limits.StreamWindowBytes, ushort.MaxValue)); // those that are being dropped stay for a moment
-    private long _strangerBytes;
+    private long _unauthenticatedBytes;
     private PublicKey? _owner;
     private volatile bool _isKnown;
 
@@ -122,8 +122,8 @@ internal sealed class ConnectionState(ConnectionLimiter limiter, ConnectionConte
 
         limiter.OnUnread(added);
         Traffic.OnReceived(bytes);
-        _strangerBytes += bytes;
-        if (!IsKnown && _strangerBytes > limits.StrangerBytesMax)
+        _unauthenticatedBytes += bytes;
+        if (!IsKnown && _unauthenticatedBytes > limits.UnauthenticatedBytesMax)
         {
             Expel("sent too much data before authenticating");
         }

@@ -16,7 +16,7 @@ internal sealed class FrameBudget(EdgeLimits limits)
     /// <param name="nowMs">A clock that only rises.</param>
     public bool TryTake(bool isKnown, long sentFrames, long nowMs)
     {
-        int perSecond = isKnown ? limits.FramesPerSecond : limits.StrangerFramesPerSecond;
+        int perSecond = isKnown ? limits.FramesPerSecond : limits.UnauthenticatedFramesPerSecond;
         long burst = (long)perSecond * EdgeLimits.FrameBurstSeconds;
 
         // The savings are limited, or one long download would pay for a long flood.

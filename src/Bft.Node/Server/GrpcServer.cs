@@ -88,7 +88,7 @@ internal static class GrpcServer
         kestrel.Limits.MaxRequestHeadersTotalSize = HeaderBytesMax;
         kestrel.Limits.MaxRequestHeaderCount = HeaderCountMax;
         kestrel.Limits.RequestHeadersTimeout = limits.HelloTimeout;
-        kestrel.Limits.KeepAliveTimeout = limits.MessagePatience; // of a connection without a call
+        kestrel.Limits.KeepAliveTimeout = limits.MessageTimeout; // of a connection without a call
 
         Http2Limits http2 = kestrel.Limits.Http2;
         http2.MaxStreamsPerConnection = limits.CallsPerConnectionMax;

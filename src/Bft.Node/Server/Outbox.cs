@@ -102,7 +102,7 @@ internal sealed class Outbox<T>(int bytesMax, TimeProvider time, OutboxTotal? al
         {
             lock (_lock)
             {
-                Release(_underWay);
+                Free(_underWay);
                 _underWay = 0;
             }
         }
@@ -146,7 +146,7 @@ internal sealed class Outbox<T>(int bytesMax, TimeProvider time, OutboxTotal? al
         into.AddRange(_frames);
         _frames.Clear();
         _tips.Clear();
-        Release(_underWay);
+        Free(_underWay);
         (_underWay, _bytes) = (_bytes, 0);
         return into.Count > 0 || _isClosed;
     }
@@ -172,7 +172,7 @@ internal sealed class Outbox<T>(int bytesMax, TimeProvider time, OutboxTotal? al
         return !_isClosed;
     }
 
-    private void Release(long bytes)
+    private void Free(long bytes)
     {
         all?.Add(-bytes);
         Share?.Add(-bytes);
@@ -183,7 +183,7 @@ internal sealed class Outbox<T>(int bytesMax, TimeProvider time, OutboxTotal? al
         _isClosed = true;
         _frames = [];
         _tips.Clear();
-        Release(_bytes);
+        Free(_bytes);
         _bytes = 0;
     }
 }

@@ -74,7 +74,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         }
 
         call.IsAskingForPlace = true;
-        ThrowIfHeldOff(limiter, hello.Client);
+        ThrowIfBanned(limiter, hello.Client);
 
         HelloStatement statement = new(identity.Committee.Cluster, hello.Client, identity.Index, state.Pin, nonce);
         if (!statement.IsSigned(hello.Signature, Ed25519.Instance))
@@ -108,7 +108,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
     }
 
     /// <exception cref="RpcException">The key is banned. For how long is there to be read by a program too. Unit: ms.</exception>
-    public static void ThrowIfHeldOff(ConnectionLimiter limiter, PublicKey client)
+    public static void ThrowIfBanned(ConnectionLimiter limiter, PublicKey client)
     {
         if (limiter.Identities.Remaining(client, limiter.Time.MonotonicMs) is { Ticks: > 0 } wait)
         {

@@ -9,7 +9,7 @@ namespace Bft.Node;
 /// </remarks>
 internal sealed class SlowReaders(EdgeLimits limits, TimeProvider time)
 {
-    private const int PatienceMs = 1000;
+    private const int TimeoutMs = 1000;
 
     /// <summary>A call that has waited so long gives its party's memory to a new one.</summary>
     private const int StalledMs = 10_000;
@@ -61,7 +61,7 @@ internal sealed class SlowReaders(EdgeLimits limits, TimeProvider time)
     {
         lock (_lock)
         {
-            List<Wait> old = [.. _waits.TakeWhile(wait => nowMs - wait.SinceMs >= PatienceMs)];
+            List<Wait> old = [.. _waits.TakeWhile(wait => nowMs - wait.SinceMs >= TimeoutMs)];
             for (long held = old.Sum(wait => wait.Bytes); held > limits.UnsentBytesMax;)
             {
                 Wait longest = LongestOfHeaviestKey(Parties.Heaviest(old, wait => wait.Reader, wait => wait.Bytes));

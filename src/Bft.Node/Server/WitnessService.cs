@@ -137,7 +137,7 @@ internal sealed class WitnessService(
             {
                 AuthenticatedCaller session =
                     await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over);
-                using CancellationTokenSource limit = time.StartTimeout(limits.MessagePatience, over);
+                using CancellationTokenSource limit = time.StartTimeout(limits.MessageTimeout, over);
                 IStatusRequest? request = await requestStream.MoveNext(limit.Token) ? requestStream.Current : null;
                 await AwaitTakeOverAsync(over);
                 DirectoryFrame answer = await new DirectoryCall(identity, Keeper, core, _leases, time).AnswerAsync(request, session.Client, over);

@@ -285,7 +285,7 @@ internal sealed class BatchStore(int pageRows = 512)
         }
 
         // A segment is dropped only when no index names it, so this file was missing at the start.
-        if (read.Status == JournalReadStatus.Dropped && position is { } named && !journal.Holds(named.Segment) && TryFind(part.Stream, out _))
+        if (read.Status == JournalReadStatus.Dropped && position is { } named && !journal.Keeps(named.Segment) && TryFind(part.Stream, out _))
         {
             read = new JournalRead(JournalReadStatus.Damaged, SegmentName.Of(named.Segment), named.Offset, MissingFile);
         }

@@ -42,7 +42,7 @@ internal sealed class Compaction(BatchStore store, Journal journal)
     }
 
     /// <summary>Segments that the index names and the journal lacks. Their files were gone at the start.</summary>
-    public long[] MissingSegments() => [.. Live.Keys.Where(number => !journal.Holds(number))];
+    public long[] MissingSegments() => [.. Live.Keys.Where(number => !journal.Keeps(number))];
 
     /// <summary>Segments that hold pages, in either copy.</summary>
     public HashSet<long> PageSegments() => [.. Pages().Keys.SelectMany(first => (long[])[first, first + 1])];

@@ -103,7 +103,7 @@ internal sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long 
     private string? Leave(long segment)
     {
         // A file that was deleted while it was read is not damaged.
-        string? fault = journal.Holds(segment) && (_isEvicted || !journal.IsEvicted(segment)) ? _fault : null;
+        string? fault = journal.Keeps(segment) && (_isEvicted || !journal.IsEvicted(segment)) ? _fault : null;
         _fault = null;
         _before = (segment, _cursor is { End: > 0 } ? _cursor.Header.Mark : ulong.MaxValue - 1);
         Dispose();
@@ -119,7 +119,7 @@ internal sealed class Scrub(IDisk disk, Journal journal, BatchStore store, long 
     private long NextSegment()
     {
         // Years of a trickle make tens of thousands of files, which are too many to list for each of them.
-        while (_listed.TryPeek(out long next) && (next <= Done || !journal.Holds(next) || journal.IsEvicted(next)))
+        while (_listed.TryPeek(out long next) && (next <= Done || !journal.Keeps(next) || journal.IsEvicted(next)))
         {
             _listed.Dequeue();
         }

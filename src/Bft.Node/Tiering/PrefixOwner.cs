@@ -41,7 +41,7 @@ internal static class PrefixOwner
     }
 
     /// <summary>Takes the prefix. Returns the folder of an earlier data directory of this witness, if there was one.</summary>
-    public static string? Claim(SegmentTier tier)
+    public static string? TakeOwnership(SegmentTier tier)
     {
         string? folder = StoreWaiting.For(CheckAsync(tier));
         if (folder != tier.Manifest.Folder)
@@ -52,7 +52,7 @@ internal static class PrefixOwner
         }
 
         tier.SetLocation(tier.Options.Store.Location);
-        tier.IsClaimed = true;
+        tier.IsOwnerConfirmed = true;
         return folder == tier.Manifest.Folder ? null : folder;
     }
 }

@@ -38,7 +38,7 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
         try
         {
             long[] abandoned = Save();
-            if (!tier.IsClaimed && PrefixOwner.Claim(tier) is { } earlier)
+            if (!tier.IsOwnerConfirmed && PrefixOwner.TakeOwnership(tier) is { } earlier)
             {
                 FoundEarlierFolder?.Invoke(earlier);
             }
@@ -62,7 +62,7 @@ internal sealed class SegmentMover(SegmentTier tier, long segmentBytes)
         catch (ObjectStoreException)
         {
             // The next step then asks the store even if it has nothing else to do, and so learns when it is back.
-            tier.IsClaimed = false;
+            tier.IsOwnerConfirmed = false;
             throw;
         }
     }

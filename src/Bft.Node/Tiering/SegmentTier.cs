@@ -31,7 +31,7 @@ internal sealed class SegmentTier : ISegmentTier
     private volatile ImmutableSortedSet<long> _evicted = [];
     private volatile ImmutableHashSet<long> _missing = [];
     private volatile TierPlan _plan = TierPlan.None;
-    private volatile bool _isClaimed;
+    private volatile bool _isOwnerConfirmed;
     private volatile bool _hasArrivals;
     private volatile string? _failedKey;
 
@@ -77,10 +77,10 @@ internal sealed class SegmentTier : ISegmentTier
     }
 
     /// <summary>The store has confirmed that the prefix is this witness's. Until then no object counts as missing.</summary>
-    public bool IsClaimed
+    public bool IsOwnerConfirmed
     {
-        get => _isClaimed;
-        set => _isClaimed = value;
+        get => _isOwnerConfirmed;
+        set => _isOwnerConfirmed = value;
     }
 
     /// <summary>A segment that compaction wanted has become local since the last checkpoint.</summary>
@@ -277,7 +277,7 @@ internal sealed class SegmentTier : ISegmentTier
             throw;
         }
 
-        if (!IsClaimed)
+        if (!IsOwnerConfirmed)
         {
             throw new ObjectStoreException($"{Options.Store.Location} has no object {key}, and may be the wrong store.");
         }

@@ -18,7 +18,7 @@ internal sealed class TierAudit(SegmentTier tier, SegmentMover mover, BatchStore
     public List<Scrubbed> Run()
     {
         using StoreWaiting waiting = StoreWaiting.Allow();
-        PrefixOwner.Claim(tier);
+        PrefixOwner.TakeOwnership(tier);
         TierManifest manifest = tier.Manifest;
         mover.Save();
         Dictionary<long, UploadedSegment> listed = List(manifest);

@@ -190,7 +190,7 @@ internal sealed class Tiering : IDisposable
             long room = space.RoomBytes;
             if (room < Throttle.StartBytes || tick % 10 == 0)
             {
-                WatchBacklog(room);
+                WatchUploads(room);
             }
 
             Throttle.Update(_isBehind, room, _thread.StepTime);
@@ -212,7 +212,7 @@ internal sealed class Tiering : IDisposable
         }
     }
 
-    private void WatchBacklog(long room)
+    private void WatchUploads(long room)
     {
         long local = Tier.LocalBytes;
         long excess = _thread.IsIdle ? 0 : StatusReport.BytesIn(_directory) - local;

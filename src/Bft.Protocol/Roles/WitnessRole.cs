@@ -175,12 +175,12 @@ public sealed class WitnessRole
             {
                 _tips.Restore(stream.Witness);
             }
-            else if (!stream.Witness.Claims.Any() && stream.Witness.OpenBatches.Any())
+            else if (!stream.Witness.OwnAcks.Any() && stream.Witness.OpenBatches.Any())
             {
                 _streams.Uncount(stream.Witness);
             }
 
-            foreach (AckStatement statement in stream.Witness.Claims)
+            foreach (AckStatement statement in stream.Witness.OwnAcks)
             {
                 _commits.Open.Acks.Add((stream.Witness, statement));
             }

@@ -21,7 +21,7 @@ internal sealed class AckSigner(Roster roster, Recall recall)
         }
 
         List<VerifiedAck> all = new(durable.Count);
-        foreach ((StreamWitness Stream, AckStatement Statement)[] part in durable.Where(ack => recall.MayClaim(ack.Stream.Header)).Chunk(FormatLimits.AckLeavesMax))
+        foreach ((StreamWitness Stream, AckStatement Statement)[] part in durable.Where(ack => recall.MayAckIn(ack.Stream.Header)).Chunk(FormatLimits.AckLeavesMax))
         {
             VerifiedAck[] signed = Sign(part, mark);
             VerifiedAckRoot root = signed[0].Root;

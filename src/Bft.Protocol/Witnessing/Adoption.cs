@@ -65,7 +65,7 @@ internal readonly struct Adoption(SlotWindow window, HeldBatches held)
                 slot.IsFetchedRecorded = false;
             }
 
-            if (held.Release(slot) is { } waiting && waiting.Digest == batch.Digest)
+            if (held.Take(slot) is { } waiting && waiting.Digest == batch.Digest)
             {
                 Record(slot, waiting, effects);
             }

@@ -44,7 +44,7 @@ internal readonly struct HeldBatches(SlotWindow window, HeldBytes bytes, bool is
     }
 
     /// <summary>Takes the held batch out of a slot.</summary>
-    public VerifiedBatch? Release(SlotState slot)
+    public VerifiedBatch? Take(SlotState slot)
     {
         VerifiedBatch? held = slot.Held;
         if (held is not null)
@@ -57,7 +57,7 @@ internal readonly struct HeldBatches(SlotWindow window, HeldBytes bytes, bool is
     }
 
     /// <summary>The same, and gives its memory back: nobody wants it any more.</summary>
-    public void Drop(SlotState slot) => Release(slot)?.BodyOwner?.Dispose();
+    public void Drop(SlotState slot) => Take(slot)?.BodyOwner?.Dispose();
 
     private bool HasRoomFor(VerifiedBatch batch) => bytes.HasRoomFor(batch.Body.Length) && !(isShared && bytes.HasTooMany);
 

@@ -38,7 +38,7 @@ internal interface IWholeWitness
 
     /// <summary>W9: false where an ack may be forgotten. There batches are only held, for certificates that may cover them.</summary>
     /// <param name="header">The stream; null for one that is not known yet.</param>
-    bool MayClaim(StreamHeader? header);
+    bool MayAckIn(StreamHeader? header);
 
     /// <summary>W9: memory was lost long ago. Publishers of older streams get acks of me in new incarnations.</summary>
     bool IsWholeAgain { get; }

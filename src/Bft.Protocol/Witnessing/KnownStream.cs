@@ -52,7 +52,7 @@ internal sealed class KnownStream(StreamWitness witness) : IOfStream
     public byte FruitlessRounds { get; set; }
 
     /// <summary>The next batch is waited for so many times as long before it is fetched; see <see cref="Fetches.OnBatch"/>.</summary>
-    public byte FetchPatience { get; set; }
+    public byte FetchTimeoutScale { get; set; }
 
     /// <summary>S2: f + 1 correct witnesses store every slot below this one that this witness stores.</summary>
     public Sequence ReplicatedEnd

@@ -50,7 +50,7 @@ internal sealed class KnownStreams(Roster roster, NodeLimits limits, Recall reca
     /// <summary>W4: first batches that are held for another stream's tip.</summary>
     public AwaitedLinks Links { get; } = new();
 
-    bool IWholeWitness.MayClaim(StreamHeader? header) => recall.MayClaim(header);
+    bool IWholeWitness.MayAckIn(StreamHeader? header) => recall.MayAckIn(header);
 
     bool IWholeWitness.IsWholeAgain => recall.IsWholeAgain;
 

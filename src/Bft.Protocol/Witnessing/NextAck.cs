@@ -18,7 +18,7 @@ internal readonly struct NextAck(SlotWindow window, IWholeWitness witness)
 
         // Every lower slot is acked by me or covered by recorded certificates: an ack that left one uncovered could kill the stream.
         // Nor a slot that a certificate reaches though its batch there is not known yet: W5 stores that batch, and never acks there.
-        if (!witness.MayClaim(batch.Statement.Header) || batch.Sequence != window.NextOpen || batch.Sequence.Value >= window.Limit || window.IsReached(batch.Sequence)
+        if (!witness.MayAckIn(batch.Statement.Header) || batch.Sequence != window.NextOpen || batch.Sequence.Value >= window.Limit || window.IsReached(batch.Sequence)
             || !(witness.UncertifiedSlots.HasRoomFor(batch.Statement.Header.Publisher, witness.Directory)
                 || witness.IsAckedByCorrect(batch.Reference)))
         {

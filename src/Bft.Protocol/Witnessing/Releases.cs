@@ -106,7 +106,7 @@ internal sealed class Releases(KnownStreams streams, Incarnations incarnations, 
     /// <summary>A witness grants only where it would ack the next batch.</summary>
     private bool MayGrant(StreamHeader header, Release release) =>
         release.Epoch == streams.Committee.Epoch && succession.DurableLevel == release.Epoch && !IsPassed(release)
-        && !recall.IsAsking && recall.MayClaim(header) && !incarnations.IsBarred(header)
+        && !recall.IsAsking && recall.MayAckIn(header) && !incarnations.IsBarred(header)
         && streams.Find(header.Id)?.Witness is { IsPublisherProven: false, SetAside: null } stream
         && (stream.ListedIn is not null || !incarnations.IsRetired(header));
 

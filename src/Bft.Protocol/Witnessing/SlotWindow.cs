@@ -133,7 +133,7 @@ internal sealed class SlotWindow(StreamId stream, ClusterLimits limits)
     }
 
     /// <summary>W4: the window is W slots from the lowest that I neither acked nor know covered, and W above the highest that I acked or know certified.</summary>
-    public bool Holds(Sequence sequence)
+    public bool Contains(Sequence sequence)
     {
 #if PLANTED
         if (Crypto.Planted.Is("future-unbounded"))

@@ -183,7 +183,7 @@ internal sealed class StreamAdmission(
     {
         KnownStream? stream = streams.Find(id);
         if (stream?.Witness is { ListedIn: null, Header: { } header, IsPublisherProven: false, NextToAck: { } next } witness
-            && IsSupported(next) && recall.MayClaim(header) && (!witness.IsKept(next) || streams.Policy?.Invoke(header) == true)
+            && IsSupported(next) && recall.MayAckIn(header) && (!witness.IsKept(next) || streams.Policy?.Invoke(header) == true)
             && !IsBarred(header) && WhyNotLive(header, next, effects) is null)
         {
             incarnations.Join(witness);

@@ -99,8 +99,10 @@ internal sealed class StreamWitness : IOfStream
     /// <summary>W4: the link that the first batch is held for.</summary>
     public Ancestor? AwaitedLink => _window.Find(Sequence.Zero) is { Held.Statement.Statement.Ancestor: { Kind: AncestorKind.Link } link } ? link : null;
 
-    /// <summary>What I claim above the stored tip, durable or not, lowest first.</summary>
-    public IEnumerable<AckStatement> Claims => _window.Known
+    public IEnumerable<AckStatement> Claims => OwnAcks;
+
+    /// <summary>What I have acked above the stored tip, durable or not, lowest first.</summary>
+    public IEnumerable<AckStatement> OwnAcks => _window.Known
         .Where(known => known.Slot.Acked is not null)
         .Select(known => new AckStatement(known.Slot.Acked!.Reference, known.Slot.AckBase));
 
@@ -129,7 +131,7 @@ internal sealed class StreamWitness : IOfStream
             return;
         }
 
-        if (!_window.Holds(batch.Sequence))
+        if (!_window.Contains(batch.Sequence))
         {
             Refuse(batch.Statement, RefusalReason.OutOfWindow, effects);
             effects.Ignored.Add(IgnoreReason.OutOfWindow);
@@ -152,7 +154,7 @@ internal sealed class StreamWitness : IOfStream
         {
             OnCoveredBatch(slot, batch, group, effects);
         }
-        else if (slot is { Held: not null } or { Acked: not null } && !_witness.MayClaim(Header) && _witness.IsWholeAgain)
+        else if (slot is { Held: not null } or { Acked: not null } && !_witness.MayAckIn(Header) && _witness.IsWholeAgain)
         {
             // W9: it comes again, so perhaps its other witnesses are no quorum. In a new incarnation I would ack.
             Refuse(batch.Statement, RefusalReason.Retired, effects);
@@ -286,7 +288,7 @@ internal sealed class StreamWitness : IOfStream
 
     /// <summary>W6: nothing of a batch that others acked is here, and no certificate says what stands in its slot.</summary>
     public bool Lacks(BatchRef batch) =>
-        _witness.MayClaim(Header) && !IsPublisherProven && !IsBarred && batch.Sequence >= StoredEnd && batch.Sequence.Value < _window.Limit && !IsCovered(batch.Sequence) && StatementOf(batch) is null;
+        _witness.MayAckIn(Header) && !IsPublisherProven && !IsBarred && batch.Sequence >= StoredEnd && batch.Sequence.Value < _window.Limit && !IsCovered(batch.Sequence) && StatementOf(batch) is null;
 
     /// <summary>The lowest certified batch whose body is not here; null when its certificate names only a later one.</summary>
     public BatchRef? MissingBody => _window.Find(FirstMissing) is { Covered: { } digest, IsCoveredRecorded: false } ? new BatchRef(Id, FirstMissing, digest) : null;
@@ -501,7 +503,7 @@ internal sealed class StreamWitness : IOfStream
     /// <summary>Records an ack. Without a body, the batch is one that is kept, and so recorded already (E7).</summary>
     private void Ack(SlotState slot, VerifiedStatement statement, VerifiedBatch? batch, Sequence ackBase, CommitGroup group, WitnessEffects effects)
     {
-        Held.Release(slot);
+        Held.Take(slot);
         slot.Acked = statement;
         slot.AckBase = ackBase;
         _witness.UncertifiedSlots.Add(Header!.Publisher, statement.Statement.Body.Length);

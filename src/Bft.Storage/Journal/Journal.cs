@@ -368,10 +368,10 @@ public sealed class Journal : IDisposable
     }
 
     /// <summary>The segment is not given up. On any thread.</summary>
-    internal bool Holds(long segment) => !IsDropped(segment);
+    internal bool Keeps(long segment) => !IsDropped(segment);
 
     /// <summary>The record is durable, and so may be read. On any thread.</summary>
-    public bool IsDurable(JournalPosition position) => _durable.Holds(position);
+    public bool IsDurable(JournalPosition position) => _durable.Contains(position);
 
     /// <summary>Reads a body. On any thread.</summary>
     /// <param name="position">Of a durable record.</param>
@@ -379,7 +379,7 @@ public sealed class Journal : IDisposable
     public JournalRead Read(JournalPosition position, Span<byte> destination)
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(destination.Length, position.Length, nameof(destination));
-        if (!_durable.Holds(position))
+        if (!_durable.Contains(position))
         {
             throw new InvalidOperationException("The record is not durable yet.");
         }
@@ -525,7 +525,7 @@ public sealed class Journal : IDisposable
 
     private sealed record DurableEnd(long Segment, long Offset)
     {
-        public bool Holds(JournalPosition position) => position.Segment < Segment
+        public bool Contains(JournalPosition position) => position.Segment < Segment
             || (position.Segment == Segment && position.Offset + position.Length <= Offset);
     }
 }

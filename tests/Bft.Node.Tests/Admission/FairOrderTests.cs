@@ -46,7 +46,7 @@ public sealed class FairOrderTests
         // before those of party 0: from the latest beginning on it would get seven parts to ten.
         FairOrder<int> order = new() { BytesMax = 4 };
         Random random = new(1);
-        List<FairOrder<int>.Turn> serving = [];
+        List<FairOrder<int>.Permit> serving = [];
         long[] served = new long[2];
         for (int i = 0; i < 20; i++)
         {
@@ -62,7 +62,7 @@ public sealed class FairOrderTests
                 serving.Add(next);
             }
 
-            FairOrder<int>.Turn done = serving[random.Next(serving.Count)];
+            FairOrder<int>.Permit done = serving[random.Next(serving.Count)];
             serving.Remove(done);
             served[done.Item]++;
             order.End(done);
@@ -107,7 +107,7 @@ public sealed class FairOrderTests
                 crowd.ServeOne();
             }
 
-            FairOrder<int>.Turn modest = crowd.Ask(0, 20);
+            FairOrder<int>.Permit modest = crowd.Ask(0, 20);
             Assert.Same(modest, crowd.ServeOne());
         }
     }
@@ -122,7 +122,7 @@ public sealed class FairOrderTests
         {
             int[] weights = [1, 3, 1000];
             Crowd crowd = new(weights, costs);
-            FairOrder<int>.Turn first = crowd.Ask(0);
+            FairOrder<int>.Permit first = crowd.Ask(0);
 
             // Turns that cost the others as much by their weights end before it, and a little more, as ends are rounded: that many bytes, which may be a hundred thousand turns when it is large and they are small.
             double most = (1.05 * weights.Sum() * first.Bytes) + (weights.Length * CostMax);
@@ -147,7 +147,7 @@ public sealed class FairOrderTests
     {
         FairOrder<int> order = new() { BytesMax = BytesMax };
         PublicKey party = KeyOf(0);
-        FairOrder<int>.Turn[] turns = [.. Enumerable.Range(0, 6).Select(item => order.Ask(party, 1, 10, 10, item))];
+        FairOrder<int>.Permit[] turns = [.. Enumerable.Range(0, 6).Select(item => order.Ask(party, 1, 10, 10, item))];
         order.End(turns[2]);
         order.End(turns[4]);
         Assert.Equal((0, 40), (order.Bytes, order.WaitingBytes));
@@ -169,7 +169,7 @@ public sealed class FairOrderTests
     {
         FairOrder<string> order = new() { BytesMax = 1, AheadMax = 1_000_000 };
         PublicKey party = KeyOf(0);
-        FairOrder<string>.Turn large = order.Ask(party, 1, 10_000, 10_000, "large");
+        FairOrder<string>.Permit large = order.Ask(party, 1, 10_000, 10_000, "large");
         order.Ask(party, 1, 10, 10, "small, after it", large);
         order.Ask(party, 1, 10, 10, "small");
 
@@ -216,7 +216,7 @@ public sealed class FairOrderTests
     public void When_nobody_wants_anything_all_are_alike_from_there_on()
     {
         FairOrder<int> order = new() { BytesMax = 10_000 };
-        FairOrder<int>.Turn[] much = [.. Enumerable.Range(0, 100).Select(_ => order.Ask(KeyOf(0), 1, 100, 100, 0))];
+        FairOrder<int>.Permit[] much = [.. Enumerable.Range(0, 100).Select(_ => order.Ask(KeyOf(0), 1, 100, 100, 0))];
         Assert.All(much, turn => Assert.Same(turn, order.Next()));
         Array.ForEach(much, order.End);
 
@@ -257,7 +257,7 @@ public sealed class FairOrderTests
             order.Ask(KeyOf(party), 1, 5000, 5000, party);
         }
 
-        FairOrder<int>.Turn? first = order.Next();
+        FairOrder<int>.Permit? first = order.Next();
         Assert.Equal((0, 1), (first?.Item, order.Next()?.Item));
         Assert.Null(order.Next());
         order.End(first!);
@@ -308,7 +308,7 @@ public sealed class FairOrderTests
                 order.Ask(KeyOf(1), 1, 20, 20, 1);
             }
 
-            FairOrder<int>.Turn next = order.Next()!;
+            FairOrder<int>.Permit next = order.Next()!;
             served[next.Item] += next.Bytes;
             order.End(next);
         }
@@ -327,7 +327,7 @@ public sealed class FairOrderTests
     /// <summary>Gives the next turn, and ends it.</summary>
     private static T Served<T>(FairOrder<T> order)
     {
-        FairOrder<T>.Turn next = order.Next()!;
+        FairOrder<T>.Permit next = order.Next()!;
         order.End(next);
         return next.Item;
     }
@@ -342,7 +342,7 @@ public sealed class FairOrderTests
     /// <summary>Parties in front of a server that ends turns in the order in which it began them.</summary>
     private sealed class Crowd(int[] weights, byte[] costs)
     {
-        private readonly Queue<FairOrder<int>.Turn> _serving = new();
+        private readonly Queue<FairOrder<int>.Permit> _serving = new();
         private readonly int[] _waiting = new int[weights.Length];
         private int _asked;
 
@@ -351,7 +351,7 @@ public sealed class FairOrderTests
         /// <summary>Unit: bytes, by party.</summary>
         public long[] Served { get; } = new long[weights.Length];
 
-        public FairOrder<int>.Turn Ask(int party, int? given = null)
+        public FairOrder<int>.Permit Ask(int party, int? given = null)
         {
             int cost = given ?? (costs.Length == 0 ? 100 : 1 + costs[_asked++ % costs.Length]);
             _waiting[party]++;
@@ -380,10 +380,10 @@ public sealed class FairOrderTests
         }
 
         /// <summary>Begins the next turn, and ends the oldest when there is no room.</summary>
-        public FairOrder<int>.Turn? ServeOne()
+        public FairOrder<int>.Permit? ServeOne()
         {
-            FairOrder<int>.Turn? next;
-            while ((next = Order.Next()) is null && _serving.TryDequeue(out FairOrder<int>.Turn? oldest))
+            FairOrder<int>.Permit? next;
+            while ((next = Order.Next()) is null && _serving.TryDequeue(out FairOrder<int>.Permit? oldest))
             {
                 Assert.True(Order.WaitingCount == 0 || Order.Bytes >= BytesMax, "Somebody waits though there is room.");
                 Order.End(oldest);

@@ -16,7 +16,7 @@ public sealed class CoreMailboxTests
 
         List<CoreInput> inputs = [];
         core.Take(ref inputs, 0, out _);
-        inputs.ForEach(input => input.Release());
+        inputs.ForEach(input => input.Free());
 
         await Task.WhenAll(posted).WaitAsync(LocalCluster.Patience);
     }

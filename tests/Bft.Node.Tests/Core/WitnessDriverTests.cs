@@ -183,11 +183,11 @@ public sealed class WitnessDriverTests : IDisposable
         Commit(isAlone: true);
         Assert.Single(_sent.Publishers);
         Assert.Empty(_sent.Peers);
-        Assert.True(_driver.IsHoldingAcks);
+        Assert.True(_driver.IsDelayingAcks);
 
         _driver.Apply(new CertificateInput(_cluster.Certify(_stream[0].Reference, from: null, 1, 2, 3), []));
         Commit(isAlone: true);
-        Assert.False(_driver.IsHoldingAcks);
+        Assert.False(_driver.IsDelayingAcks);
         Assert.DoesNotContain(_sent.Peers, frame => frame is AcksFrame);
 
         Tick(100);
@@ -206,13 +206,13 @@ public sealed class WitnessDriverTests : IDisposable
             _driver.Apply(new BatchInput(_stream.Append()));
             Commit(isAlone: true);
             Tick(1);
-            Assert.True(_driver.IsHoldingAcks);
+            Assert.True(_driver.IsDelayingAcks);
         }
 
         _sent.Peers.Clear();
         Tick(1);
 
-        Assert.False(_driver.IsHoldingAcks);
+        Assert.False(_driver.IsDelayingAcks);
         Assert.Contains(_sent.Peers, frame => frame is AcksFrame);
     }
 

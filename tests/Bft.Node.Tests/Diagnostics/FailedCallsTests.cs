@@ -34,7 +34,7 @@ public sealed class FailedCallsTests : IDisposable
             _calls.Tell(null, NetworkPart.Of(new IPEndPoint(new IPAddress([10, 0, 0, (byte)i]), 1)), new string('x', 100_000), 0);
         }
 
-        Assert.Equal(FailedCalls.StrangersLinesMax, Lines);
+        Assert.Equal(FailedCalls.UnauthenticatedLinesMax, Lines);
         Assert.InRange(_log.ToString().Length, 1, 10_000);
 
         for (int i = 0; i < 100; i++)
@@ -42,7 +42,7 @@ public sealed class FailedCallsTests : IDisposable
             _calls.Tell(Key(1), default, $"why {i}", 0);
         }
 
-        Assert.Equal(FailedCalls.StrangersLinesMax + FailedCalls.LinesPerPartyMax, Lines);
+        Assert.Equal(FailedCalls.UnauthenticatedLinesMax + FailedCalls.LinesPerPartyMax, Lines);
 
         for (int i = 2; i < 100; i++)
         {

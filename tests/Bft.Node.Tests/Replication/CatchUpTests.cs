@@ -106,7 +106,7 @@ public sealed class CatchUpTests : IAsyncDisposable
         Assert.False(next.IsCompleted);
         List<CoreInput> inputs = [];
         _core.Take(ref inputs, 0, out _);
-        Assert.Single(inputs).Release();
+        Assert.Single(inputs).Free();
         await next.WaitAsync(LocalCluster.Patience);
     }
 

@@ -38,7 +38,7 @@ public sealed class BodyReaderTests
                 body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
             }
 
-            wasOverdue |= body.IsOverdue(time.MonotonicMs, limits.MessagePatience);
+            wasOverdue |= body.IsOverdue(time.MonotonicMs, limits.MessageTimeout);
         }
 
         Assert.Equal(isOverdue, wasOverdue);

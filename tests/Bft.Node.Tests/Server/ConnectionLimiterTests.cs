@@ -23,7 +23,7 @@ public sealed class ConnectionLimiterTests
 
     public ConnectionLimiterTests()
     {
-        _limits = EdgeLimits.Default with { StrangersMax = 2, UnreadBytesMax = 1000, StrangerBytesMax = 100, ConnectionsPerIdentityMax = 2, PendingCallsPerAddressMax = 2 };
+        _limits = EdgeLimits.Default with { StrangersMax = 2, UnreadBytesMax = 1000, UnauthenticatedBytesMax = 100, ConnectionsPerIdentityMax = 2, PendingCallsPerAddressMax = 2 };
         _limiter = new ConnectionLimiter(_limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
     }
 
@@ -539,13 +539,13 @@ public sealed class ConnectionLimiterTests
     public void Who_is_held_off_is_told_for_how_long()
     {
         ConnectionLimiter limiter = new(EdgeLimits.Default with { OffencesMax = Offence.Hostile, BanMin = TimeSpan.FromMinutes(2) }, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
-        Sessions.ThrowIfHeldOff(limiter, Client);
+        Sessions.ThrowIfBanned(limiter, Client);
         limiter.Offend(Client, Offence.Hostile, "a test says so");
 
-        RpcException refused = Assert.Throws<RpcException>(() => Sessions.ThrowIfHeldOff(limiter, Client));
+        RpcException refused = Assert.Throws<RpcException>(() => Sessions.ThrowIfBanned(limiter, Client));
 
         Assert.InRange(int.Parse(refused.Trailers.Get("bft-retry-after-ms")!.Value, CultureInfo.InvariantCulture), 60_000, 120_000);
-        Sessions.ThrowIfHeldOff(limiter, Other);
+        Sessions.ThrowIfBanned(limiter, Other);
     }
 
     [Fact]

@@ -14,7 +14,7 @@ public sealed class FrameGuardTests
     private const byte ResetStream = 3;
     private const byte Ping = 6;
     private const byte WindowUpdate = 8;
-    private static readonly EdgeLimits Limits = EdgeLimits.Default with { StrangerFramesPerSecond = 2, FramesPerSecond = 20, StrangerBytesMax = 100_000 };
+    private static readonly EdgeLimits Limits = EdgeLimits.Default with { UnauthenticatedFramesPerSecond = 2, FramesPerSecond = 20, UnauthenticatedBytesMax = 100_000 };
     private readonly ConnectionLimiter _limiter = new(Limits, new NodeLog(TextWriter.Null, new WitnessIndex(0)), TimeProvider.System);
     private readonly DefaultConnectionContext _connection = new();
     private readonly Pipe _pipe = new(new PipeOptions(pauseWriterThreshold: 0));

@@ -86,7 +86,7 @@ public sealed class SessionTests : IAsyncLifetime
     public async Task A_connection_on_which_nobody_says_anything_ends()
     {
         await _cluster.StopAsync(0);
-        await _cluster.StartAsync(0, options => options with { Edge = options.Edge with { HelloTimeout = TimeSpan.FromHours(1), StrangerPatience = TimeSpan.Zero } });
+        await _cluster.StartAsync(0, options => options with { Edge = options.Edge with { HelloTimeout = TimeSpan.FromHours(1), UnauthenticatedTimeout = TimeSpan.Zero } });
         using Socket silent = new(SocketType.Stream, ProtocolType.Tcp);
         await silent.ConnectAsync(_cluster.File.Witnesses[0].Address.Host, _cluster.File.Witnesses[0].Address.Port);
 

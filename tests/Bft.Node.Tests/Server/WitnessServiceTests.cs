@@ -126,7 +126,7 @@ public sealed class WitnessServiceTests : IAsyncLifetime
 
         Task<IDisposable> next = _input.TakeAsync(1, CancellationToken.None).AsTask();
         Assert.False(next.IsCompleted);
-        told.Release();
+        told.Free();
         await next.WaitAsync(LocalCluster.Patience);
     }
 

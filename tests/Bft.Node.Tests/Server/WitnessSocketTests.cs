@@ -64,7 +64,7 @@ public sealed class WitnessSocketTests : IAsyncLifetime
     [Fact]
     public async Task A_flood_of_frames_without_content_ends_on_it_as_by_TLS()
     {
-        RunningWitness witness = await _cluster.StartAsync(0, options => options with { Edge = options.Edge with { OffencesMax = Offence.Hostile, StrangerFramesPerSecond = 1 } });
+        RunningWitness witness = await _cluster.StartAsync(0, options => options with { Edge = options.Edge with { OffencesMax = Offence.Hostile, UnauthenticatedFramesPerSecond = 1 } });
         using Socket flooding = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         await flooding.ConnectAsync(new UnixDomainSocketEndPoint(Place));
         byte[] settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];

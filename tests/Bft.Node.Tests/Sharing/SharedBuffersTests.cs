@@ -25,7 +25,7 @@ public sealed class SharedBuffersTests
 
         Assert.Equal(7, ends.Count(end => end is null));
         Assert.Contains("share of the clients of greedy", Assert.IsType<RpcException>(ends[^1]).Message, StringComparison.Ordinal);
-        greedy[0].Release(MiB);
+        greedy[0].Free(MiB);
         greedy[^1].Take(MiB);
         new WaitingMemory(12 * MiB, _limit.ShareOf(Acme)).Take(4 * MiB);
         new WaitingMemory(12 * MiB, _limit.ShareOf(GreedyAdmins[0])).Take(MiB);

@@ -15,7 +15,7 @@ public sealed class PurgeExchangeTests
         PurgeExchange exchange = new(purged);
         foreach ((int peer, ulong counter) in new (int, ulong)[] { (1, 1000), (3, 1), (3, 2), (2, 1000) })
         {
-            exchange.OnClaim(new WitnessIndex(peer), new PurgeMark(topic, counter), [cluster.Committee]);
+            exchange.OnReport(new WitnessIndex(peer), new PurgeMark(topic, counter), [cluster.Committee]);
             foreach (PurgeMark believed in exchange.OnTick(new WitnessEffects()))
             {
                 purged.Raise(believed);
@@ -23,6 +23,6 @@ public sealed class PurgeExchangeTests
             }
         }
 
-        Assert.Equal((1000UL, false), (purged.CounterOf(topic), exchange.HasClaims));
+        Assert.Equal((1000UL, false), (purged.CounterOf(topic), exchange.HasReports));
     }
 }

@@ -24,8 +24,8 @@ internal sealed class PurgeWatch(Committee committee, Topic topic, IReceiverOutp
 
     private const long AgainMs = 1000;
 
-    private readonly PurgeClaims _claims = new();
-    private readonly PurgeClaims _lists = new(); // the counter with which each witness began its list of tips
+    private readonly PurgeReports _claims = new();
+    private readonly PurgeReports _lists = new(); // the counter with which each witness began its list of tips
     private readonly Queue<StreamId> _doubtful = new(); // bound: the streams of the cursor and of the end
     private readonly OrderedDictionary<StreamId, Tally> _asked = []; // bound: PurgeFrame.StreamsMax
     private WitnessSet _answered;

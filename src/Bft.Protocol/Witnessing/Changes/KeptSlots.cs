@@ -51,7 +51,7 @@ internal readonly struct KeptSlots(StreamWitness stream, SlotWindow window, IWho
         }
         else if (slot.RecordedOf(batch.Digest) is null)
         {
-            if (slot.Held?.Digest == batch.Digest && stream.Held.Release(slot) is { } held && held != batch)
+            if (slot.Held?.Digest == batch.Digest && stream.Held.Take(slot) is { } held && held != batch)
             {
                 held.BodyOwner?.Dispose();
             }

@@ -21,7 +21,7 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
     private const int AckedAtOnceMax = AtOnceMax / 2;
 
     /// <summary>What is missing is waited for so many times as long at most, when much is or it is large.</summary>
-    private const int PatienceMax = 10;
+    private const int TimeoutScaleMax = 10;
 
     /// <summary>What a link of 10 Mbit/s brings in the usual wait. Unit: bytes.</summary>
     private const int BytesPerWait = 256 * 1024;
@@ -65,8 +65,8 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
     /// <summary>The stream has taken a batch. Where large ones come by themselves and in order, the next is on its way for longer: to fetch it meanwhile would bring it twice to a witness that is slow already.</summary>
     public void OnBatch(KnownStream stream, VerifiedBatch batch)
     {
-        int waits = Math.Min(batch.Body.Length / BytesPerWait, PatienceMax);
-        stream.FetchPatience = (byte)(waits > 1 && CameByItself(stream, batch.Sequence) ? waits : 0);
+        int waits = Math.Min(batch.Body.Length / BytesPerWait, TimeoutScaleMax);
+        stream.FetchTimeoutScale = (byte)(waits > 1 && CameByItself(stream, batch.Sequence) ? waits : 0);
         Want(stream);
     }
 
@@ -248,12 +248,12 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
 
     private int DelayOf(Pursuit pursuit) => IsMerging
         ? limits.FetchAfterTicks
-        : (Math.Max(Crowd, pursuit.Stream.FetchPatience) * limits.FetchAfterTicks) << DoublingsOf(pursuit);
+        : (Math.Max(Crowd, pursuit.Stream.FetchTimeoutScale) * limits.FetchAfterTicks) << DoublingsOf(pursuit);
 
     /// <summary>
     /// More is missing than can be fetched at once: then it is this witness that is slow, and what is missing lies at its own door. To fetch that too would make it slower still.
     /// </summary>
-    private int Crowd => Math.Min(1 + (_pursuits.Count / AtOnceMax), PatienceMax);
+    private int Crowd => Math.Min(1 + (_pursuits.Count / AtOnceMax), TimeoutScaleMax);
 
     /// <summary>One for each time that all peers were asked in vain: perhaps nobody has it, or all are further away than a time-out (a session takes three round trips).</summary>
     private int DoublingsOf(Pursuit pursuit) => Math.Min(pursuit.Tries / Math.Max(1, roster.Sources.Count), DoublingsMax);

@@ -12,7 +12,7 @@ namespace Bft.Protocol.Witnessing;
 internal sealed class Recall(Roster roster)
 {
     /// <summary>Peers that are not needed may answer for so long. Unit: milliseconds.</summary>
-    private const long PatienceMs = 10_000;
+    private const long TimeoutMs = 10_000;
 
     /// <summary>The question is repeated this often: a message may be lost. Unit: ticks.</summary>
     private const int AskTicks = 25;
@@ -23,8 +23,8 @@ internal sealed class Recall(Roster roster)
     private const ulong ClockErrorMax = Incarnation.AheadMax / 2;
 
     private readonly SortedDictionary<ulong, Mark> _runs = []; // earlier ones, with the last mark replayed; one per start
-    private readonly HeldRoot?[] _highest = new HeldRoot?[CommitteeSize.Max];
-    private readonly HeldRoot?[] _recorded = new HeldRoot?[CommitteeSize.Max];
+    private readonly PeerRoot?[] _highest = new PeerRoot?[CommitteeSize.Max];
+    private readonly PeerRoot?[] _recorded = new PeerRoot?[CommitteeSize.Max];
     private WitnessSet _answered = WitnessSet.Empty.With(roster.Self);
     private readonly Run?[] _asking = new Run?[CommitteeSize.Max]; // the run in which each peer asked last
     private Run? _replaying;
@@ -57,7 +57,7 @@ internal sealed class Recall(Roster roster)
     [
         .. _runs.Select(run => new RunRecord(new Run(run.Key), run.Value)),
         new RunRecord(Run),
-        .. _highest.OfType<HeldRoot>().Select(root => new PeerRootRecord(root.ToBundle(roster.Committee))),
+        .. _highest.OfType<PeerRoot>().Select(root => new PeerRootRecord(root.ToBundle(roster.Committee))),
         .. Lost is { } lost ? [lost] : Array.Empty<WitnessRecord>(),
     ];
 
@@ -71,7 +71,7 @@ internal sealed class Recall(Roster roster)
 
     /// <summary>False where an ack may have been given and forgotten.</summary>
     /// <param name="header">The stream; null for one that is not known yet.</param>
-    public bool MayClaim(StreamHeader? header)
+    public bool MayAckIn(StreamHeader? header)
     {
         if (!roster.IsMember || (header is not null && roster.Committee.HasClosed(header.Incarnation)))
         {
@@ -105,7 +105,7 @@ internal sealed class Recall(Roster roster)
     }
 
     public void RestoreRoot(AckBundle bundle) =>
-        See(new HeldRoot(bundle.Root.Witness, bundle.Root.Run, bundle.Root.Mark, bundle, null));
+        See(new PeerRoot(bundle.Root.Witness, bundle.Root.Run, bundle.Root.Mark, bundle, null));
 
     public void RestoreLostMemory(LostMemoryRecord record) => Lost = record;
 
@@ -207,7 +207,7 @@ internal sealed class Recall(Roster roster)
 
         if (root.Witness != roster.Self)
         {
-            See(new HeldRoot(root.Witness, root.Run, root.Mark, ack.ToBundle(), null));
+            See(new PeerRoot(root.Witness, root.Run, root.Mark, ack.ToBundle(), null));
         }
 
         return root.Witness != roster.Self || !roster.IsMember || IsRemembered(root.Run, root.Mark, header) ? null : root.Run;
@@ -228,7 +228,7 @@ internal sealed class Recall(Roster roster)
 
             if (entry.Witness != roster.Self)
             {
-                See(new HeldRoot(entry.Witness, entry.Run, entry.Mark, null, certificate));
+                See(new PeerRoot(entry.Witness, entry.Run, entry.Mark, null, certificate));
             }
             else if (roster.IsMember && !IsRemembered(entry.Run, entry.Mark, header))
             {
@@ -265,7 +265,7 @@ internal sealed class Recall(Roster roster)
     private bool IsRemembered(Run run, Mark mark, StreamHeader? header) =>
         IsOver || (run == Run && mark <= DurableMark) || (run < Lost?.Before && !(header?.Incarnation.Counter > Lost.Until)) || (_runs.TryGetValue(run.Value, out Mark last) && mark <= last);
 
-    private void See(HeldRoot root)
+    private void See(PeerRoot root)
     {
         if (_highest[root.Witness.Value] is not { } held || root.Run > held.Run || (root.Run == held.Run && root.Mark > held.Mark))
         {
@@ -276,7 +276,7 @@ internal sealed class Recall(Roster roster)
     private bool TryEnd(long? nowMs)
     {
         int answers = roster.Committee.CountIn(_answered);
-        if (!IsAsking || answers < roster.Committee.Size.Responsive || (answers < roster.Committee.Size.Count && !(nowMs - _sinceMs >= PatienceMs)))
+        if (!IsAsking || answers < roster.Committee.Size.Responsive || (answers < roster.Committee.Size.Count && !(nowMs - _sinceMs >= TimeoutMs)))
         {
             return false;
         }
@@ -290,8 +290,8 @@ internal sealed class Recall(Roster roster)
 
     private void Record(WitnessIndex peer, WitnessEffects effects)
     {
-        HeldRoot? highest = _highest[peer.Value];
-        HeldRoot? recorded = _recorded[peer.Value];
+        PeerRoot? highest = _highest[peer.Value];
+        PeerRoot? recorded = _recorded[peer.Value];
         if (highest is not null && !ReferenceEquals(highest, recorded) && (highest.Run != recorded?.Run || _ticks % RecordTicks == 0))
         {
             _recorded[peer.Value] = highest;
@@ -300,7 +300,7 @@ internal sealed class Recall(Roster roster)
     }
 
     /// <summary>A peer's root, by an ack under it or by a certificate that holds one.</summary>
-    private sealed record HeldRoot(WitnessIndex Witness, Run Run, Mark Mark, AckBundle? Bundle, VerifiedCertificate? Certificate)
+    private sealed record PeerRoot(WitnessIndex Witness, Run Run, Mark Mark, AckBundle? Bundle, VerifiedCertificate? Certificate)
     {
         public Epoch Epoch => Bundle?.Root.Epoch ?? Certificate!.Epoch;
 

@@ -9,22 +9,22 @@ internal sealed class PurgeExchange(PurgedTopics purged)
 {
     private const int PerTickMax = 32;
     private const int RepeatTicks = 50;
-    private const int ClaimsPerPeerMax = 16_384;
+    private const int ReportsPerPeerMax = 16_384;
 
-    private readonly Dictionary<Topic, PurgeClaims> _claims = []; // bound: ClaimsPerPeerMax for each peer
-    private readonly int[] _claimCounts = new int[CommitteeSize.Max];
+    private readonly Dictionary<Topic, PurgeReports> _reports = []; // bound: ReportsPerPeerMax for each peer
+    private readonly int[] _reportCounts = new int[CommitteeSize.Max];
     private readonly int?[] _told = new int?[CommitteeSize.Max]; // null once a peer has been told all
     private readonly Queue<PurgeMark> _news = new(); // bound: the purges
-    private readonly OrderedDictionary<Topic, ulong> _believed = []; // bound: the topics of the claims
+    private readonly OrderedDictionary<Topic, ulong> _believed = []; // bound: the topics of the reports
     private long _tick;
 
-    public bool HasClaims => _claims.Count > 0;
+    public bool HasReports => _reports.Count > 0;
 
     /// <summary>All that is left is the reminder each second.</summary>
-    public bool IsIdle => !HasClaims && _news.Count == 0 && (purged.Count == 0 || Array.TrueForAll(_told, static told => told is null));
+    public bool IsIdle => !HasReports && _news.Count == 0 && (purged.Count == 0 || Array.TrueForAll(_told, static told => told is null));
 
     public ulong HighestIn(Topic topic, IEnumerable<Committee> committees) =>
-        _claims.TryGetValue(topic, out PurgeClaims? claims) ? committees.SelectMany(one => one.Members).Max(claims.Of) : 0;
+        _reports.TryGetValue(topic, out PurgeReports? reports) ? committees.SelectMany(one => one.Members).Max(reports.Of) : 0;
 
     public void OnPeerConnected(WitnessIndex peer) => _told[peer.Value] = 0;
 
@@ -37,25 +37,25 @@ internal sealed class PurgeExchange(PurgedTopics purged)
     /// <summary>A member that was faulty under its old key must not add to the faults of the new committee.</summary>
     public void OnCommittee()
     {
-        _claims.Clear();
-        Array.Clear(_claimCounts);
+        _reports.Clear();
+        Array.Clear(_reportCounts);
     }
 
-    public void OnClaim(WitnessIndex peer, PurgeMark mark, IEnumerable<Committee> committees)
+    public void OnReport(WitnessIndex peer, PurgeMark mark, IEnumerable<Committee> committees)
     {
-        PurgeClaims claims = _claims.GetValueOrDefault(mark.Topic) ?? new PurgeClaims();
-        bool isFirst = claims.Of(peer) == 0;
+        PurgeReports reports = _reports.GetValueOrDefault(mark.Topic) ?? new PurgeReports();
+        bool isFirst = reports.Of(peer) == 0;
 
         // A peer at its bound can still add its word to that of others, or two full lists would never agree.
         if (mark.Counter <= purged.CounterOf(mark.Topic)
-            || (_claimCounts[peer.Value] >= ClaimsPerPeerMax && !claims.Witnesses.Any()))
+            || (_reportCounts[peer.Value] >= ReportsPerPeerMax && !reports.Witnesses.Any()))
         {
             return;
         }
 
-        _claimCounts[peer.Value] += isFirst ? 1 : 0;
-        (_claims[mark.Topic] = claims).Set(peer, mark.Counter);
-        if (committees.Max(claims.BelievedBy) is var believed && believed > purged.CounterOf(mark.Topic))
+        _reportCounts[peer.Value] += isFirst ? 1 : 0;
+        (_reports[mark.Topic] = reports).Set(peer, mark.Counter);
+        if (committees.Max(reports.BelievedBy) is var believed && believed > purged.CounterOf(mark.Topic))
         {
             _believed[mark.Topic] = Math.Max(believed, _believed.GetValueOrDefault(mark.Topic));
         }
@@ -89,23 +89,23 @@ internal sealed class PurgeExchange(PurgedTopics purged)
         return believed;
     }
 
-    /// <summary>Higher claims stay. Otherwise a liar could erase each of them by naming a low counter.</summary>
+    /// <summary>Higher reports stay. Otherwise a liar could erase each of them by naming a low counter.</summary>
     private void Drop(PurgeMark made)
     {
-        if (!_claims.TryGetValue(made.Topic, out PurgeClaims? claims))
+        if (!_reports.TryGetValue(made.Topic, out PurgeReports? reports))
         {
             return;
         }
 
-        foreach (WitnessIndex peer in claims.Witnesses.Where(peer => claims.Of(peer) <= made.Counter).ToArray())
+        foreach (WitnessIndex peer in reports.Witnesses.Where(peer => reports.Of(peer) <= made.Counter).ToArray())
         {
-            claims.Remove(peer);
-            _claimCounts[peer.Value]--;
+            reports.Remove(peer);
+            _reportCounts[peer.Value]--;
         }
 
-        if (!claims.Witnesses.Any())
+        if (!reports.Witnesses.Any())
         {
-            _claims.Remove(made.Topic);
+            _reports.Remove(made.Topic);
         }
     }
 }

@@ -18,12 +18,12 @@ internal sealed class Purges(
     private PurgedTopics Purged => streams.Purged;
 
     /// <summary>Whether a peer has named a purge that this witness has not made.</summary>
-    public bool HasPurgeClaims => Exchange.HasClaims;
+    public bool HasReports => Exchange.HasReports;
 
     private Committee[] PurgingCommittees => succession.TakeOver.TrustsPrevious ? [Committee, Committee.Previous!] : [Committee];
 
     /// <summary>X3: returns the highest counter that a single member has named in a topic, or 0.</summary>
-    public ulong PurgeClaimedIn(Topic topic) =>
+    public ulong HighestReportedIn(Topic topic) =>
 #if PLANTED
         Crypto.Planted.Is("purge-of-former-admin-stays") ? 0 :
 #endif
@@ -81,7 +81,7 @@ internal sealed class Purges(
     }
 
     /// <summary>X3: a peer says how far it has purged a topic.</summary>
-    public void OnPeerPurge(WitnessIndex peer, PurgeMark mark) => Exchange.OnClaim(peer, mark, PurgingCommittees);
+    public void OnPeerPurge(WitnessIndex peer, PurgeMark mark) => Exchange.OnReport(peer, mark, PurgingCommittees);
 
     /// <summary>X6: tells whether the witness has acked, kept or stored anything of a stream in this topic.</summary>
     /// <remarks>B6: acks alone do not count in a closed stream, because no certificate can follow.</remarks>

@@ -17,14 +17,14 @@ internal static class DeletedFiles
     /// <summary>Beyond that they are freed at once: descriptors are few, and whoever deletes so much needs the space.</summary>
     private const int WaitingMax = 64;
 
-    private static readonly Lock Gate = new();
+    private static readonly Lock StateLock = new();
     private static readonly Queue<SafeFileHandle> Waiting = new(); // bound: WaitingMax
     private static bool s_isRunning;
 
     /// <param name="file">Open for writing; closed when it is empty.</param>
     public static void Add(SafeFileHandle file)
     {
-        lock (Gate)
+        lock (StateLock)
         {
             if (Waiting.Count < WaitingMax)
             {
@@ -58,7 +58,7 @@ internal static class DeletedFiles
 
     private static SafeFileHandle? Take()
     {
-        lock (Gate)
+        lock (StateLock)
         {
             s_isRunning = Waiting.TryDequeue(out SafeFileHandle? file);
             return file;

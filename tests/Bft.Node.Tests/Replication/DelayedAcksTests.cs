@@ -7,21 +7,21 @@ using Bft.Sim;
 namespace Bft.Node.Tests.Replication;
 
 /// <summary>When peers are told what the publisher's own certificate may make needless.</summary>
-public sealed class HeldAcksTests : IDisposable
+public sealed class DelayedAcksTests : IDisposable
 {
     private readonly TestCluster _cluster = new();
     private readonly TestStream _stream;
     private readonly StoringWitness _witness;
-    private readonly HeldAcks _held;
+    private readonly DelayedAcks _held;
     private ulong _mark;
 
-    public HeldAcksTests()
+    public DelayedAcksTests()
     {
         _stream = _cluster.Stream();
         _witness = new StoringWitness(_cluster, new SimulatedDisk());
         _witness.OnBatch(_stream.AppendMany(3));
         _witness.Certify(_cluster, _stream[1], from: 0);
-        _held = new HeldAcks(_witness.Store);
+        _held = new DelayedAcks(_witness.Store);
     }
 
     public void Dispose()
@@ -81,7 +81,7 @@ public sealed class HeldAcksTests : IDisposable
         int atOnce = 0;
         for (; next.Count > 0; atOnce++)
         {
-            _held.Hold(next);
+            _held.Delay(next);
         }
 
         Assert.Equal(101, atOnce);
@@ -119,7 +119,7 @@ public sealed class HeldAcksTests : IDisposable
     {
         AckBundle bundle = Bundle(slots);
         List<AckBundle> acks = [bundle];
-        _held.Hold(acks);
+        _held.Delay(acks);
         Assert.Empty(acks);
         return bundle;
     }

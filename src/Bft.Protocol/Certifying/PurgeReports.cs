@@ -3,7 +3,7 @@ using Bft.Protocol.Membership;
 namespace Bft.Protocol.Certifying;
 
 /// <summary>X3: the counters up to which witnesses say that one topic is purged.</summary>
-internal sealed class PurgeClaims
+internal sealed class PurgeReports
 {
     private readonly Dictionary<WitnessIndex, ulong> _counters = []; // bound: the witnesses
 

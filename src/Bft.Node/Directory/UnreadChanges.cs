@@ -3,7 +3,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Node;
 
 /// <summary>D6: the stored changes of one organisation that the witness has not read yet. Its streams take turns.</summary>
-internal sealed class DirectoryBacklog
+internal sealed class UnreadChanges
 {
     private const int RetryTicks = 50;
 

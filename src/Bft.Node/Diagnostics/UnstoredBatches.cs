@@ -5,7 +5,7 @@ namespace Bft.Node;
 
 /// <summary>Counts the batches that a witness has seen a certificate for and has not stored yet.</summary>
 /// <remarks>The core's thread writes, and any thread counts.</remarks>
-internal sealed class Backlog
+internal sealed class UnstoredBatches
 {
     private readonly ConcurrentDictionary<StreamId, Sequence> _certified = new(); // bound: the certified streams
 
