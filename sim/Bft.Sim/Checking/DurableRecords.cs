@@ -146,7 +146,7 @@ internal sealed class DurableRecords(RunFacts facts)
 
     private static bool HasAck(WitnessContents contents, BatchRef batch, Sequence from) =>
         contents.Store.IsStored(batch.Slot)
-        || (contents.Role.Find(batch.Stream)?.Claims.Contains(new AckStatement(batch, from)) == true
+        || (contents.Role.Find(batch.Stream)?.OwnAcks.Contains(new AckStatement(batch, from)) == true
             && contents.Store.TryFind(batch.Stream, out StreamLog? log)
             && log.FindAboveTip(batch.Sequence, batch.Digest) is not null);
 

@@ -73,7 +73,7 @@ internal sealed partial class Shares
 
     /// <summary>E6: a stream that has only kept or reserved batches counts only if it was known or listed before.</summary>
     private static bool SurelyCounts(StreamWitness stream) =>
-        stream.StoredTip is not null || stream.ListedIn is not null || stream.Claims.Any() || (!stream.OpenBatches.Any() && !stream.IsCertifiedAnywhere);
+        stream.StoredTip is not null || stream.ListedIn is not null || stream.OwnAcks.Any() || (!stream.OpenBatches.Any() && !stream.IsCertifiedAnywhere);
 
     /// <summary>C3: the next batch of a stream waits exactly when its own publisher has no room, and f + 1 have not acked it.</summary>
     private void CheckUncertified(WitnessRole role, VerifiedBatch batch)
@@ -115,7 +115,7 @@ internal sealed partial class Shares
     /// <summary>Tells whether the uncertified acks of a batch's publisher are at their limit, without those from one slot on.</summary>
     private bool IsFull(WitnessRole role, VerifiedBatch batch, StreamId? except = null, Sequence from = default)
     {
-        long[] lengths = [.. StreamsOf(role, batch).Where(stream => stream.SlotCount > 0).SelectMany(stream => stream.Claims
+        long[] lengths = [.. StreamsOf(role, batch).Where(stream => stream.SlotCount > 0).SelectMany(stream => stream.OwnAcks
             .Where(claim => stream.Id != except || claim.Batch.Sequence < from)
             .Select(claim => (long)stream.AckedAt(claim.Batch.Sequence)!.Statement.Body.Length))];
         return lengths.Length >= Plan.UncertifiedSlotsMax || lengths.Sum() >= Plan.UncertifiedBytesMax;
