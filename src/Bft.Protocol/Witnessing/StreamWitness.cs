@@ -99,8 +99,6 @@ internal sealed class StreamWitness : IOfStream
     /// <summary>W4: the link that the first batch is held for.</summary>
     public Ancestor? AwaitedLink => _window.Find(Sequence.Zero) is { Held.Statement.Statement.Ancestor: { Kind: AncestorKind.Link } link } ? link : null;
 
-    public IEnumerable<AckStatement> Claims => OwnAcks;
-
     /// <summary>What I have acked above the stored tip, durable or not, lowest first.</summary>
     public IEnumerable<AckStatement> OwnAcks => _window.Known
         .Where(known => known.Slot.Acked is not null)
