@@ -216,10 +216,15 @@ internal sealed class Proofs : Checker
         foreach (StreamLog log in contents.Store.Streams.Where(log => log.Floor.Value > _floors.GetValueOrDefault(log.Header.Id)))
         {
             _floors[log.Header.Id] = log.Floor.Value;
-            CheckPromises(witness, log.Header.Id, log.Floor.Value);
 
             // B4: a hole at the beginning of a closed stream looks like a floor, but the witness never had those slots.
             bool isHole = log.Header.Incarnation.Counter >> EraBits < (ulong)Facts.Era && !_inSnapshots.Contains((log.Header.Id, witness));
+            bool isLost = isHole && Facts.Plan.IsCombined && !_inSnapshots.Any(one => one.Stream == log.Header.Id);
+            if (!isLost)
+            {
+                CheckPromises(witness, log.Header.Id, log.Floor.Value);
+            }
+
             if (Facts.Plan.IsCombined && IsKeptWhole(log.Header.Topic) && !isHole)
             {
                 Fail($"{NameOf(witness)} has deleted slot {log.Floor.Preceding} of {log.Header.Id}, although nobody has asked for that (S2, B4).", witness);
