@@ -24,7 +24,10 @@ internal sealed class HonestOwner(SimulatedCluster cluster, int id, string name)
         bool lacksPromise = _wantsPromise && Settings.PromiseOf(Topic) is null;
         bool lacksOrderers = Orderers.Any()
             && edit.FindOrder(Topic.Name)?.Orderers.ToHashSet().SetEquals(Orderers.Select(orderer => orderer.Key)) != true;
-        if (edit.FindTopic(Topic.Name) is not null && !lacksPromise && !lacksOrderers)
+
+        // A command that was cut short may have named consumers and not added them yet.
+        bool lacksConsumers = Settings.PolicyFor(Topic)?.UntilDone.Any(name => edit.FindClient(name) is null) == true;
+        if (edit.FindTopic(Topic.Name) is not null && !lacksPromise && !lacksOrderers && !lacksConsumers)
         {
             return false;
         }
@@ -34,6 +37,11 @@ internal sealed class HonestOwner(SimulatedCluster cluster, int id, string name)
         if (lacksOrderers)
         {
             edit.SetOrderers(Topic.Name, Orderers.Select(orderer => $"c{orderer.Id}"));
+        }
+
+        if (lacksConsumers)
+        {
+            NameConsumers(edit, ref lot);
         }
 
         if (lacksPromise)
