@@ -378,14 +378,44 @@ public sealed class SkippingTests : IDisposable
     public void B4_one_floor_skips_only_what_a_policy_may_delete_and_deletes_nothing(bool storesFirst, bool mayDelete)
     {
         TestWitness witness = storesFirst ? _witness : new TestWitness(_cluster);
+
+        RestoreWithOneFloor(witness, mayDelete, answering: 3, ticks: 300);
+
+        Assert.Equal(!mayDelete ? 0 : storesFirst ? 4 : 5, witness.Journal.OfType<SkippedRecord>().Count());
+        Assert.Empty(witness.Journal.OfType<FloorRecord>());
+    }
+
+    [Theory]
+    [InlineData(950, 0)]
+    [InlineData(1300, 4)]
+    public void B4_one_floor_counts_only_when_the_last_member_has_had_its_time_to_answer(int ticks, int skipped)
+    {
+        RestoreWithOneFloor(_witness, mayDelete: true, answering: 2, ticks);
+
+        Assert.Equal(skipped, _witness.Journal.OfType<SkippedRecord>().Count());
+    }
+
+    /// <summary>Witness 1 has the newest snapshot, and has deleted the first five bodies.</summary>
+    private void RestoreWithOneFloor(TestWitness witness, bool mayDelete, int answering, int ticks)
+    {
         witness.Role.Floors.MayDelete = _ => mayDelete;
         witness.Do((role, effects) => role.Changes.OnCommittee(_cluster.Restored(), effects));
         witness.OnCertificate(_cluster.Certify(_stream[9].Reference));
         VerifiedCertificate proof = _cluster.Certify(_stream[4].Reference, 0);
 
         // The peer with the floor shows its statements, and so the topic, only when it is asked without bodies.
-        for (int tick = 0; tick < 300; tick++)
+        for (int tick = 0; tick < ticks; tick++)
         {
+            foreach ((WitnessIndex? to, CommitteeMessage message) in witness.Out.CommitteeMessages.ToArray())
+            {
+                if (message is InventoryRequest request && to is { } peer && peer.Value <= answering)
+                {
+                    InventoryPage page = new(request.From, null, new Run(1), default, peer.Value == 1 ? [_stream[9].Reference] : [], [], []);
+                    witness.Do((role, effects) => role.Changes.OnPage(peer, page, effects));
+                }
+            }
+
+            witness.Out.CommitteeMessages.Clear();
             FetchOrder[] orders = [.. witness.Out.Fetches];
             witness.Out.Fetches.Clear();
             foreach (FetchOrder order in orders)
@@ -412,9 +442,6 @@ public sealed class SkippingTests : IDisposable
             witness.OnTicks(1);
             witness.Flush();
         }
-
-        Assert.Equal(!mayDelete ? 0 : storesFirst ? 4 : 5, witness.Journal.OfType<SkippedRecord>().Count());
-        Assert.Empty(witness.Journal.OfType<FloorRecord>());
     }
 
     private void Name(int peer, int floor) => _witness.Do((role, effects) => role.Floors.OnFloor(

@@ -19,21 +19,26 @@ internal sealed class SnapshotMerge(Committee committee, Fetches fetches, NodeLi
 
     private WitnessSet _heard;
     private long _stalledTicks;
+    private long _quorumTicks;
+    private bool _awaitsMember = true;
 
     /// <summary>Whether nothing more has come of the snapshots for 20 s, and all peers were asked for what was missing then.</summary>
     public bool HasStalled { get; private set; }
 
     public void OnTick(WitnessSet heard)
     {
-        if (heard != _heard)
-        {
-            _heard = heard;
-            fetches.StartOver();
-        }
-
         if (committee.CountIn(heard) >= committee.Size.Quorum)
         {
             _stalledTicks++;
+            _quorumTicks++;
+        }
+
+        bool awaitsMember = committee.CountIn(heard) < committee.Size.Count && _quorumTicks <= StalledTimeouts * limits.FetchTimeoutTicks;
+        if (heard != _heard || awaitsMember != _awaitsMember)
+        {
+            _heard = heard;
+            _awaitsMember = awaitsMember;
+            fetches.StartOver();
         }
 
         // What is missed only later does not count, or a faulty member could show one old certificate after the other.
@@ -63,7 +68,8 @@ internal sealed class SnapshotMerge(Committee committee, Fetches fetches, NodeLi
             return false;
         }
 #endif
-        if (stream.FruitlessRounds == 0)
+        // A member that has yet to answer may have what the floor would skip.
+        if (_awaitsMember || stream.FruitlessRounds == 0)
         {
             return false;
         }

@@ -97,6 +97,7 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
         foreach (Pursuit pursuit in _turns)
         {
             pursuit.Tries = 0;
+            pursuit.Stream.FruitlessRounds = 0;
         }
     }
 
