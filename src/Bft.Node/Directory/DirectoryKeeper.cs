@@ -44,6 +44,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
     private readonly HashSet<StreamId> _foreignStreams = []; // the same
     private readonly Dictionary<Topic, ulong> _purges = []; // bound: the directory's records
     private volatile Dictionary<PublicKey, long> _bytes = [];
+    private FormerRetentions? _formerRetentions;
     private long _ignored;
     private long _tick;
     private long _nowMs;
@@ -120,10 +121,11 @@ internal sealed class DirectoryKeeper : IDirectoryView
     /// <summary>D7: returns how much an admin key has published. Any thread may call it.</summary>
     public long BytesOf(PublicKey admin) => _bytes.GetValueOrDefault(admin);
 
-    /// <summary>B4: tells whether a topic's messages may be deleted by its owner's share (D8), or by a retention that waits (B8).</summary>
+    /// <summary>B4: tells whether its owner's share (D8), or a retention that waits (B8) or has ended, may delete in a topic.</summary>
     public bool MayDelete(Topic topic) =>
         (Applied.OwnerOf(topic)?.RetainBytes is not null && !_consents.IsPromised(topic.Name))
-        || Retention?.HasWaitingRetention(_cluster(), topic) == true;
+        || Retention?.HasWaitingRetention(_cluster(), topic) == true
+        || _formerRetentions?.Includes(topic) == true;
 
     public bool HasApplied(Slot slot) =>
         _store.IsStored(slot) && (_streams.GetValueOrDefault(slot.Stream) is not { } stream || slot.Sequence < stream.AppliedEnd);
@@ -168,6 +170,7 @@ internal sealed class DirectoryKeeper : IDirectoryView
         Volatile.Write(ref _nowMs, nowMs);
         Retention?.Kept = _keptRetentions;
         Use(_cluster().Ownership);
+        _formerRetentions = new FormerRetentions(Applied);
     }
 
     public void OnStored(StreamHeader header)
@@ -385,6 +388,10 @@ internal sealed class DirectoryKeeper : IDirectoryView
         if (events.FindAll(one => one.Problem is null) is [.., var last] valid && last.Entry!.Describe() is var text)
         {
             _log.DirectoryChanged(admin, valid.Count, text);
+            foreach (DirectoryEvent one in valid)
+            {
+                _formerRetentions?.OnRead(one.Entry!);
+            }
         }
 
         return work;

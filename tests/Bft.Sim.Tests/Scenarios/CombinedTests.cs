@@ -20,6 +20,9 @@ public sealed class CombinedTests
     [Theory]
     [InlineData(17UL)] // One snapshot has a purge's counter, and none has its change.
     [InlineData(622741955UL)] // A restore loses a topic's entry and its purge.
+    [InlineData(3366220UL)] // A liar names its floor before the member with the messages has started.
+    [InlineData(3364913UL)] // A retention begins, deletes and ends between the oldest snapshot and the newest.
+    [InlineData(3365763UL)] // The older snapshots have a retention that the newest has ended.
     public void Seeds_that_once_failed_pass(ulong seed) =>
         Assert.Null(Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.Combined, seed))).Violation);
 }
