@@ -1,4 +1,5 @@
 using System.Buffers;
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Node;
 using Bft.Protocol.Membership;
@@ -13,19 +14,17 @@ using Bft.Wire.Frames;
 namespace Bft.Sim;
 
 /// <summary>A witness process: the node's own driver, validators and answers, on a simulated disk and network.</summary>
-internal partial class WitnessParty : Party, IWitnessOutputs
+internal class WitnessParty : Party, IWitnessOutputs
 {
-    private const int HeartbeatMs = 1000;
-
-    private static readonly HeartbeatFrame Heartbeat = new();
-
     private readonly WitnessTestimony _testimony;
     private readonly List<Connection> _publishers = [];
     private readonly WitnessReaders _readers;
     private readonly WitnessListings? _listings;
     private readonly WitnessFetches _fetches;
-    private readonly Connection?[] _peers;
-    private readonly long[] _redialAt;
+    private readonly WitnessFetchAnswers _fetchAnswers;
+    private readonly WitnessPeers _peers;
+    private readonly WitnessDirectory _directory;
+    private Committee? _exported;
     private WitnessRole _role = null!;
     private WitnessDriver _driver = null!;
     private BatchStore _store = null!;
@@ -45,8 +44,9 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         _listings = cluster.Plan.AuditEveryMilliseconds > 0 ? new WitnessListings(cluster, this, Send) : null;
         _readers = new WitnessReaders(cluster, this, _listings is null ? Send : _listings.Serve);
         _fetches = new WitnessFetches(cluster, this, Apply);
-        _peers = new Connection?[cluster.Plan.AllWitnesses];
-        _redialAt = new long[cluster.Plan.AllWitnesses];
+        _fetchAnswers = new WitnessFetchAnswers(cluster, this, Send);
+        _peers = new WitnessPeers(cluster, this, Send);
+        _directory = new WitnessDirectory(cluster, this, _listings, Send, Apply);
     }
 
     public WitnessIndex Index { get; }
@@ -81,6 +81,53 @@ internal partial class WitnessParty : Party, IWitnessOutputs
     /// <summary>Rounds of its scrub since it started; -1 when it has none.</summary>
     public int ScrubRounds => _scrub?.Rounds ?? -1;
 
+    public override Committee Known => File.Committee;
+
+    /// <summary>Its own cluster.yaml, with the newest committee that it knows.</summary>
+    public ClusterFile File => _directory.File;
+
+    /// <summary>The newest epoch for which it has taken over, as it knew last.</summary>
+    public uint TakenOver => _role?.Memory.TakenOver.Value ?? 0;
+
+    /// <summary>Null for a witness that follows the protocol or is silent, and in a run without changes.</summary>
+    public CommitteeLiar? Liar =>
+        IsByzantine && Cluster.Plan.Changes > 0 && this is not SilentWitness ? field ??= new CommitteeLiar(Cluster, this) : null;
+
+    public bool IsServingReaders => _driver.IsServingReaders;
+
+    protected override bool MayStart => Index.Value < Cluster.Plan.Witnesses || _exported is not null;
+
+    public bool IsPeer(int witness) => _peers.IsPeer(witness);
+
+    public bool MayServe(Topic topic) => _driver.MayServe(topic);
+
+    /// <summary>Its operator starts it as a follower, with the exported chain.</summary>
+    public void Invite(Committee exported)
+    {
+        _exported = exported;
+        Start();
+    }
+
+    /// <summary>Its operator puts a chain beside its cluster.yaml while it is stopped.</summary>
+    public void Ship(Committee exported) => _exported = exported;
+
+    /// <summary>Its operator asks for a report, after a command if there is one. The report proves a proposal's key, as the node's does.</summary>
+    public void Ask(CommitteeMessage? command, Votes? proposal, Action<CommitteeReport> reply) => Act(Life, () => Apply(new ReportInput(command, report =>
+        reply(report with
+        {
+            StoredBatches = _store.Streams.Sum(log => (long)log.End.Value),
+            Votes = proposal is null ? report.Votes : [.. report.Votes, _role.Changes.PossessionFor(proposal)],
+        }))));
+
+    public override void Adopt(Committee newest) => Apply(new ChainInput(newest));
+
+    public WitnessRole NewRole() => new(Cluster.Committee, Index, Signer, Cluster.NodeLimits)
+    {
+        OtherKeys = key => Cluster.Schedule.SignerOf(Index.Value, key),
+        FollowerKeys = Cluster.Plan.ChecksReadiness ? index => PeerRules.FollowerKeyOf(File, index) : null,
+        MayPublish = stream => File.MayPublish(stream.Topic, stream.Publisher),
+    };
+
     /// <summary>A bit of what it stores flips; false when nothing is there yet.</summary>
     public bool Rot(ref Lot lot) =>
         StoreScrub.TryRot(this, _journal, Cluster.Witnesses.Where(peer => peer != this && peer.IsUp && !peer.IsByzantine), ref lot);
@@ -112,7 +159,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
 
         return WitnessJournal.Open(
             disk, options, Cluster.Committee, Index, Cluster.Scheme, into.Role, into.Store,
-            topic => SharedRetentionOf(topic) ?? (topic == Configuration.ClusterDirectory.Topic
+            topic => _directory.SharedRetentionOf(topic) ?? (topic == ClusterDirectory.Topic
                 ? RetentionPolicy.KeepAll
                 : retention.Keeping(File.EnforcedPromiseOf(topic))));
     }
@@ -125,7 +172,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         _role = NewRole();
         WitnessJournal journal = Replay(Disk, new WitnessContents(_role, _store));
         _journal = journal.Journal;
-        _directory = null;
+        _directory.Forget();
         Use(_role.Committee);
         Tiering = _journal.Tier is { } tier ? new WitnessTiering(Cluster, this, tier, _store) : null;
         _scrub = Cluster.Plan.StoreRotPpm > 0 ? new StoreScrub(Disk, journal.Journal, _store) : null;
@@ -142,13 +189,13 @@ internal partial class WitnessParty : Party, IWitnessOutputs
 
         (Damages, IsDiskLost) = (0, false);
 
-        StartDirectory(journal);
+        _directory.Start(journal);
         _driver = new WitnessDriver(_role, journal, _store, this)
         {
             Decided = _testimony.OnDecided,
-            Directory = DirectoryLiar?.KeepsAll == true ? null : _keeper,
-            Quotas = DirectoryLiar?.KeepsAll == true ? null : _quotas,
-            Space = NewSpace(),
+            Directory = _directory.Liar?.KeepsAll == true ? null : _directory.Keeper,
+            Quotas = _directory.Liar?.KeepsAll == true ? null : _directory.Quotas,
+            Space = _directory.NewSpace(),
             Mended = _testimony.OnMended,
             Performed = commit =>
             {
@@ -178,8 +225,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         _publishers.Clear();
         _readers.Clear();
         _fetches.Clear();
-        Array.Clear(_peers);
-        Array.Clear(_redialAt);
+        _peers.Clear();
         _isFlushing = false;
         _sendsLeft = int.MaxValue;
     }
@@ -195,29 +241,18 @@ internal partial class WitnessParty : Party, IWitnessOutputs
 
     protected override void OnTick()
     {
-        ReloadOrganisations();
-        DelayDirectory();
+        _directory.ReloadOrganisations();
+        _directory.DelayDirectory();
         TickDriverIfDue();
-        ReportServedTopics();
+        _directory.ReportServedTopics();
         _scrub?.OnTick(found => Apply(new ScrubbedInput(found)));
         Tiering?.OnTick(found => Apply(new ScrubbedInput(found)));
         _testimony.OnTick();
-        for (int peer = 0; peer < _peers.Length; peer++)
-        {
-            if (IsPeer(peer) && _peers[peer] is null && Dials(peer) && Cluster.Simulation.Now >= _redialAt[peer])
-            {
-                _peers[peer] = Cluster.Network.Open(this, peer, ChannelKind.Exchange, new PeerCall());
-            }
-            else if (_peers[peer] is { IsOpen: true } call && ((PeerCall)call.ClientState!).IsHeartbeatDue(SteadyMs, HeartbeatMs))
-            {
-                Send(call, Heartbeat);
-            }
-        }
-
+        _peers.OnTick(Dials);
         _readers.OnTick();
         _fetches.OnTick();
         Liar?.OnTick(OpenCalls);
-        DirectoryLiar?.OnTick(OpenCalls);
+        _directory.Liar?.OnTick(OpenCalls);
         SealSoon();
     }
 
@@ -234,8 +269,8 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                     Present = () => File,
 
                     // D2: without organisations, release 0.4.0 acked anybody's change of the directory, and such ones are stored.
-                    Directory = connection.Client is Tenant && File.Ownership.Organisations is [] ? null : _keeper,
-                    Quotas = _quotas,
+                    Directory = connection.Client is Tenant && File.Ownership.Organisations is [] ? null : _directory.Keeper,
+                    Quotas = _directory.Quotas,
                     Space = _driver.Space,
                 };
                 _publishers.Add(connection);
@@ -271,9 +306,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         _readers.OnClosed(connection);
         if (connection.Client == this && connection.Kind == ChannelKind.Exchange)
         {
-            int peer = IndexOf(connection.Server).Value;
-            _peers[peer] = null;
-            _redialAt[peer] = Cluster.Simulation.Now + (200L * 1_000_000);
+            _peers.OnClosed(IndexOf(connection.Server).Value);
         }
         else
         {
@@ -308,7 +341,7 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                     Cluster.Network.Send(connection, this, lie);
                 }
 
-                if (request is PurgeFrame question && DirectoryLiar is { } denier)
+                if (request is PurgeFrame question && _directory.Liar is { } denier)
                 {
                     Send(connection, denier.Answer(question));
                     break;
@@ -320,14 +353,14 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                 break;
             case ChannelKind.Exchange:
                 IExchangeRequest told = FrameCodec.Decode<IExchangeRequest>(message);
-                if (told is PurgeFrame && DirectoryLiar?.KeepsAll == true)
+                if (told is PurgeFrame && _directory.Liar?.KeepsAll == true)
                 {
                     break;
                 }
 
                 if (told is HeartbeatFrame { Question: > 0 } sync && (Cluster.Plan.HasProofs || Cluster.Plan.HasConsumers))
                 {
-                    DirectoryLiar?.Answer(sync, connection.Client, OpenCalls);
+                    _directory.Liar?.Answer(sync, connection.Client, OpenCalls);
                 }
 
                 _testimony.Probes.IsTold = told is EvidenceFrame;
@@ -360,16 +393,16 @@ internal partial class WitnessParty : Party, IWitnessOutputs
                 _fetches.OnReply(connection, FrameCodec.Decode<IFetchReply>(message), bytes.Length);
                 break;
             case ChannelKind.Fetch:
-                Answer(connection, FrameCodec.Decode<IFetchRequest>(message));
+                _fetchAnswers.Answer(connection, FrameCodec.Decode<IFetchRequest>(message));
                 break;
             case ChannelKind.Bodies or ChannelKind.Tips:
                 _readers.Begin(connection, FrameCodec.Decode<ISubscribeRequest>(message));
                 break;
             case ChannelKind.Directory:
-                Answer(connection, (DirectoryFrame)FrameCodec.Decode<IStatusRequest>(message));
+                _directory.Answer(connection, (DirectoryFrame)FrameCodec.Decode<IStatusRequest>(message));
                 break;
             case ChannelKind.Listing:
-                Answer(connection, FrameCodec.Decode<IListRequest>(message));
+                _directory.Answer(connection, FrameCodec.Decode<IListRequest>(message));
                 break;
             default:
                 break;
@@ -378,17 +411,20 @@ internal partial class WitnessParty : Party, IWitnessOutputs
 
     public override void OnDrained(Connection connection) => _readers.Serve(connection);
 
-    void IWitnessOutputs.ToPeer(WitnessIndex? peer, IExchangeRequest frame, int bytes)
+    void IWitnessOutputs.OnCommittee(Committee committee)
     {
-        for (int other = 0; other < _peers.Length; other++)
+        Use(committee);
+        if (committee.Restores.Count > 0)
         {
-            if ((peer is null || peer.Value.Value == other) && _peers[other] is { IsOpen: true } call && IsWanted(other, frame))
-            {
-                ((PeerCall)call.ClientState!).LastSent = SteadyMs;
-                Send(call, frame);
-            }
+            _directory.OnRestore();
         }
+
+        Cluster.Network.CloseAllOf(this);
+        _peers.RedialAtOnce();
+        Cluster.OnAdopted(this, committee);
     }
+
+    void IWitnessOutputs.ToPeer(WitnessIndex? peer, IExchangeRequest frame, int bytes) => _peers.Tell(peer, frame);
 
     void IWitnessOutputs.TipToPeer(WitnessIndex? peer, StreamId stream, TipFrame tip) => ((IWitnessOutputs)this).ToPeer(peer, tip, 0);
 
@@ -448,11 +484,10 @@ internal partial class WitnessParty : Party, IWitnessOutputs
 
     /// <summary>The open calls on which it can send unasked: of publishers, of readers and to peers.</summary>
     protected IEnumerable<Connection> OpenCalls =>
-        Publishers.Concat(Cluster.Topics.SelectMany(ReadersOf)).Concat(
-            _peers.OfType<Connection>().Where(call => call.IsOpen));
+        Publishers.Concat(Cluster.Topics.SelectMany(ReadersOf)).Concat(_peers.Open);
 
     /// <summary>The open exchange with a peer; null when there is none.</summary>
-    protected Connection? CallTo(int peer) => peer < _peers.Length && _peers[peer] is { IsOpen: true } call ? call : null;
+    protected Connection? CallTo(int peer) => _peers.CallTo(peer);
 
     /// <summary>Whether it tells this peer anything.</summary>
     protected virtual bool Dials(int peer) => true;
@@ -496,6 +531,19 @@ internal partial class WitnessParty : Party, IWitnessOutputs
         _testimony.OnCounted(counted);
         SealSoon();
     }
+
+    private void Use(Committee committee)
+    {
+        _directory.Use(committee);
+        _peers.Update();
+    }
+
+    private ExchangeValidator NewValidator(WitnessIndex peer) => new(Known, Index, peer, _store, new CountedSignatures(Cluster.Scheme))
+    {
+        IsClient = key => File.ClientOf(key) is not null,
+        Standing = File.StandingOf(peer) ?? WitnessStanding.Follower,
+        Reply = message => ((IWitnessOutputs)this).ToPeer(peer, CommitteeFrame.From(message), 0),
+    };
 
     private void Take(Connection connection, ValidatedFrame validated)
     {
@@ -545,62 +593,5 @@ internal partial class WitnessParty : Party, IWitnessOutputs
             _sendsLeft = int.MaxValue;
             SealSoon();
         });
-    }
-
-    private void Answer(Connection connection, IFetchRequest request)
-    {
-        if (request is FetchFrame padded && Liar?.PaddingFor(padded) is { } padding)
-        {
-            SendFetched(connection, padded, padding);
-            Send(connection, new FetchedFrame(padded.Stream, padded.From));
-        }
-        else if (request is FetchFrame fetch
-            && new FetchAnswers(File, _store, Cluster.KeyOf(connection.Client), (connection.Client as WitnessParty)?.Index)
-            {
-                Present = () => File,
-                MayServe = MayServe,
-            }.TryAnswer(fetch, out IEnumerable<Served<IFetchReply>>? frames))
-        {
-            try
-            {
-                foreach (Served<IFetchReply> served in frames)
-                {
-                    SendFetched(connection, fetch, served.Frame);
-                }
-            }
-            catch (StoreDamageException)
-            {
-                Cluster.Network.Close(connection);
-            }
-        }
-        else
-        {
-            Cluster.Network.Close(connection);
-        }
-    }
-
-    private void SendFetched(Connection connection, FetchFrame fetch, IFetchReply frame)
-    {
-        bool isLost = Cluster.TakeOverFaults.IsBodyLost(fetch);
-        if (frame is not BatchFrame { Batch: var batch } || !(isLost || Liar?.HidesBody() == true))
-        {
-            Send(connection, frame);
-        }
-        else if (!isLost || !fetch.WithBodies)
-        {
-            Send(connection, StoredFrames.Original(new SignedStatement(batch.Statement, batch.Signature)));
-        }
-    }
-
-    private sealed class PeerCall
-    {
-        public long LastSent { get; set; }
-
-        public bool IsHeartbeatDue(long now, int interval)
-        {
-            bool isDue = now - LastSent > interval;
-            LastSent = isDue ? now : LastSent;
-            return isDue;
-        }
     }
 }
