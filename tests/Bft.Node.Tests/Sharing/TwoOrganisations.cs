@@ -23,10 +23,12 @@ internal static class TwoOrganisations
     private static PublicKey[] KeysOf(char kind, int count) =>
         [.. Enumerable.Range(0, count).Select(number => TestCluster.SignerOf(kind, number).PublicKey)];
 
-    public static ClusterFile Make(params string[] topicsOfAcme)
+    public static ClusterFile Make(params string[] topicsOfAcme) => Make(retainBytesOfAcme: null, topicsOfAcme);
+
+    public static ClusterFile Make(long? retainBytesOfAcme, params string[] topicsOfAcme)
     {
         using TestCluster cluster = new();
-        Organisation greedy = new("greedy", GreedyAdmins, []), acme = new("acme", KeysOf('b', 1), topicsOfAcme);
+        Organisation greedy = new("greedy", GreedyAdmins, []), acme = new("acme", KeysOf('b', 1), topicsOfAcme) { RetainBytes = retainBytesOfAcme };
         ClusterFile file = PolicyFile
             .Of(cluster, "  orders:\n    publish: [\"*\"]\n    read: [\"*\"]\n", new ClientEntry("listed", KeysOf('c', 1)[0]))
             .WithOrganisations([greedy, acme]);
