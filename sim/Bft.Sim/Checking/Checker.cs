@@ -364,6 +364,9 @@ internal abstract class RunFacts
     /// <summary>B2: the number of restores so far.</summary>
     public virtual int Era => 0;
 
+    /// <summary>It is empty outside the profile that combines all features.</summary>
+    public SnapshotStreams Snapshots { get; } = new();
+
     /// <summary>Returns the number of restores up to an epoch.</summary>
     public virtual int EraOf(uint epoch) => 0;
 

@@ -19,7 +19,6 @@ internal sealed class Proofs : Checker
     private readonly Dictionary<(StreamId Stream, int Witness), ulong> _endsAtBegin = [];
     private readonly Dictionary<StreamId, ulong> _floors = [];
     private readonly Dictionary<StreamId, ulong> _holeEnds = [];
-    private readonly HashSet<(StreamId Stream, int Witness)> _inSnapshots = []; // of the last restore
     private readonly List<Binding> _promises = [];
     private readonly HashSet<(Topic Topic, ulong Counter, int Era)> _purges = [];
     private readonly List<(int Witness, long At)> _starts = [];
@@ -94,17 +93,6 @@ internal sealed class Proofs : Checker
             purge.Name == one.Name && purge.Version >= one.Version && purge.Version >> EraBits == one.Version >> EraBits)))
         {
             Fail($"A quorum has called '{promise.Name}' append-only from the counter {promise.Version}, and has signed a purge above it (A2).");
-        }
-    }
-
-    /// <param name="members">The members whose disks are restored.</param>
-    public void OnRestored(IEnumerable<int> members)
-    {
-        _inSnapshots.Clear();
-        foreach (int member in Facts.Plan.IsCombined ? members : [])
-        {
-            IEnumerable<StreamLog> stored = Facts.ContentsAfterPowerCut(member)!.Store.Streams.Where(log => log.Tip is not null);
-            _inSnapshots.UnionWith(stored.Select(log => (log.Header.Id, member)));
         }
     }
 
@@ -216,16 +204,12 @@ internal sealed class Proofs : Checker
         foreach (StreamLog log in contents.Store.Streams.Where(log => log.Floor.Value > _floors.GetValueOrDefault(log.Header.Id)))
         {
             _floors[log.Header.Id] = log.Floor.Value;
-
-            // B4: a hole at the beginning of a closed stream looks like a floor, but the witness never had those slots.
-            bool isHole = log.Header.Incarnation.Counter >> EraBits < (ulong)Facts.Era && !_inSnapshots.Contains((log.Header.Id, witness));
-            bool isLost = isHole && Facts.Plan.IsCombined && !_inSnapshots.Any(one => one.Stream == log.Header.Id);
-            if (!isLost)
+            if (!Facts.Snapshots.IsLost(log.Header))
             {
                 CheckPromises(witness, log.Header.Id, log.Floor.Value);
             }
 
-            if (Facts.Plan.IsCombined && IsKeptWhole(log.Header.Topic) && !isHole)
+            if (Facts.Plan.IsCombined && IsKeptWhole(log.Header.Topic) && !Facts.Snapshots.IsLostAt(witness, log.Header))
             {
                 Fail($"{NameOf(witness)} has deleted slot {log.Floor.Preceding} of {log.Header.Id}, although nobody has asked for that (S2, B4).", witness);
             }

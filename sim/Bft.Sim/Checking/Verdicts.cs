@@ -115,7 +115,7 @@ internal sealed class Verdicts : Checker
     private long LatestOf(long clockMs) => Math.Clamp(clockMs - Party.StartMs + Facts.Plan.ClockSkewMilliseconds + 1, -1, int.MaxValue) * Millisecond;
 
     /// <summary>B7: returns the correct members of each committee since the last restore that the heads know.</summary>
-    private IEnumerable<int[]> CommitteesOf(HeadsClaim heads) => Enumerable.Range(0, Facts.Plan.Changes + 1)
+    private IEnumerable<int[]> CommitteesOf(HeadsClaim heads, int lastEpoch) => Enumerable.Range(0, lastEpoch + 1)
         .Where(epoch => Facts.EraOf((uint)epoch) == Facts.EraOf(heads.Epoch))
         .Select(epoch => Facts.MembersOf((uint)epoch)!.Members.Where(Facts.IsCorrect).ToArray());
 
@@ -137,6 +137,8 @@ internal sealed class Verdicts : Checker
     {
         HashSet<Slot> slots = [.. file.Batches.Select(one => one.Batch.Slot)];
         long asOf = EarliestOf(heads.AsOfMs);
+
+        // A partial file says that it is older than a later committee, whose members may have been ahead as followers.
         foreach (StreamHistory stream in History.Streams.Where(one => one.Header!.Topic == file.Topic))
         {
             ulong counter = stream.Header!.Incarnation.Counter;
@@ -145,7 +147,7 @@ internal sealed class Verdicts : Checker
                 continue;
             }
 
-            ulong due = CommitteesOf(heads).Max(members => members.Min(member => EndAt(stream.Id, member, asOf)));
+            ulong due = CommitteesOf(heads, file.IsWhole ? Facts.Plan.Changes : (int)heads.Epoch).Max(members => members.Min(member => EndAt(stream.Id, member, asOf)));
             for (ulong slot = 0; slot < due; slot++)
             {
                 if (!slots.Contains(new Slot(stream.Id, new Sequence(slot)))
@@ -196,7 +198,7 @@ internal sealed class Verdicts : Checker
         }
     }
 
-    private bool IsInForce(Digest order, HeadsClaim heads, long time) => CommitteesOf(heads).Any(members => members.All(member =>
+    private bool IsInForce(Digest order, HeadsClaim heads, long time) => CommitteesOf(heads, Facts.Plan.Changes).Any(members => members.All(member =>
         _ordersApplied.GetValueOrDefault((member, Facts.EraOf(heads.Epoch), order), long.MaxValue) < time));
 
     /// <summary>A faulty quorum of orderers is outside the model, so the verdict names those that have signed last.</summary>

@@ -85,7 +85,13 @@ internal sealed class Backups(SimulatedCluster cluster)
         _steps = 0;
         cluster.PauseFaults(IsMerging);
         Checker.OnRestored(restored.Epoch.Value, IsMerging, MembersOf(present).Where(IsReliable).Select(member => member.Id));
-        cluster.Checks.OfType<Proofs>().SingleOrDefault()?.OnRestored(MembersOf(present).Where(IsReliable).Select(member => member.Id));
+        if (cluster.Plan.IsCombined)
+        {
+            cluster.Snapshots.OnRestored(restored.EraStart, MembersOf(present).Where(IsReliable).SelectMany(
+                member => cluster.ContentsAfterPowerCut(member.Id)!.Store.Streams.Where(log => log.Tip is not null),
+                (member, log) => (log.Header.Id, member.Id)));
+        }
+
         RestartClients(ref lot);
         return restored;
     }

@@ -68,7 +68,10 @@ internal sealed class UntilDone : Checker
         foreach (StreamLog log in contents.Store.Streams.Where(log => log.Floor.Value > _floors.GetValueOrDefault(log.Header.Id)))
         {
             _floors[log.Header.Id] = log.Floor.Value;
-            Check(witness, log.Header.Id, log.Floor.Value);
+            if (!Facts.Snapshots.IsLost(log.Header))
+            {
+                Check(witness, log.Header.Id, log.Floor.Value);
+            }
         }
     }
 
