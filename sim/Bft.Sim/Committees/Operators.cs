@@ -8,6 +8,7 @@ internal sealed class Operators(SimulatedCluster cluster)
     private const int Entity = 58;
     private const long Millisecond = 1_000_000;
     private const long StepNanoseconds = 60 * Millisecond;
+    private const long UnreleasedNanoseconds = 90_000_000_000;
     private const long AttemptNanoseconds = 3_000 * Millisecond;
 
     private readonly SortedDictionary<WitnessIndex, CommitteeReport> _reports = [];
@@ -232,12 +233,28 @@ internal sealed class Operators(SimulatedCluster cluster)
             {
                 cluster.Checks.ForEach(check => check.OnSwitchedOff(leaver.Id, Epoch));
                 cluster.Simulation.Probe("leaver switched off (E11)", leaver.Id);
-                Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Crash, leaver.Id);
-                leaver.IsGone = true;
-                leaver.Crash(isPowerCut: false, ref lot, "switched off");
+                SwitchOff(leaver);
+            }
+            else if (cluster.Simulation.Now > UnreleasedNanoseconds && HasOnlyRestoredCopy(leaver))
+            {
+                cluster.Simulation.Probe("leaver has the only copy of a restored batch (E11)", leaver.Id);
+                SwitchOff(leaver);
             }
         }
     }
+
+    private void SwitchOff(WitnessParty leaver)
+    {
+        Lot lot = cluster.Simulation.Choices.Next(ChoiceStream.Crash, leaver.Id);
+        leaver.IsGone = true;
+        leaver.Crash(isPowerCut: false, ref lot, "switched off");
+    }
+
+    /// <summary>E8, E11: nobody can confirm what only a leaver's snapshot had, so that leaver is never released.</summary>
+    private bool HasOnlyRestoredCopy(WitnessParty leaver) => leaver.IsUp && leaver.Store.Streams.Any(log =>
+        log.Tip is { } tip && Newest.HasClosed(log.Header.Incarnation)
+        && !cluster.Witnesses.Any(other => other != leaver && !other.IsByzantine
+            && cluster.ContentsAfterPowerCut(other.Id)?.Store.IsStored(tip.Slot) == true));
 
     /// <summary>A party that cannot learn the change from the witnesses is given the exported chain.</summary>
     private void ShipChain()
