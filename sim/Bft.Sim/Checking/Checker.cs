@@ -338,6 +338,8 @@ internal readonly record struct CountedAck(VerifiedAck Ack, object Collector);
 internal sealed record WitnessContents(WitnessRole Role, BatchStore Store)
 {
     public uint Epoch => Role is { Committee: var newest } ? newest.Epoch.Value : 0;
+
+    public bool IsDiskFull { get; init; }
 }
 
 /// <summary>What checkers may know of a run.</summary>

@@ -211,6 +211,13 @@ internal sealed class Restores : Checker
     {
         CheckBodies(witness);
         WitnessContents contents = Facts.ContentsOf(witness)!;
+        if (contents.IsDiskFull && Due.Any(one => !contents.Store.IsStored(one.Tip.Slot)))
+        {
+            // B4: a member does not wait for what it has no room for.
+            Excuse("a disk is full at the take-over");
+            _due.Clear();
+        }
+
         foreach ((int source, BatchRef tip) in Due)
         {
             StreamWitness? stream = contents.Role.Find(tip.Stream);

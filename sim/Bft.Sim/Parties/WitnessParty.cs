@@ -53,6 +53,8 @@ internal class WitnessParty : Party, IWitnessOutputs
 
     public BatchStore Store => _store;
 
+    public bool IsDiskFull => _driver?.Space?.IsFull == true;
+
     public WitnessRole Role => _role;
 
     public PendingWriteBacks WriteBacks => _driver.WriteBacks;

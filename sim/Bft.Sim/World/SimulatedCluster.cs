@@ -281,7 +281,7 @@ internal sealed partial class SimulatedCluster : RunFacts
         _parties[witness] is not WitnessParty { IsUp: true } party || (party.Role.IsRetired(header) && party.Role.Find(header.Id) is not { ListedIn: not null });
 
     public override WitnessContents? ContentsOf(int witness) =>
-        _parties[witness] is WitnessParty { IsUp: true } party ? new WitnessContents(party.Role, party.Store) : null;
+        _parties[witness] is WitnessParty { IsUp: true } party ? new WitnessContents(party.Role, party.Store) { IsDiskFull = party.IsDiskFull } : null;
 
     public override WitnessContents? ContentsAfterPowerCut(int witness)
     {
