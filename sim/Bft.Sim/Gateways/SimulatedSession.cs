@@ -23,8 +23,8 @@ internal sealed class SimulatedSession : ISaved
         _gateway = gateway;
         _ids = new UnreleasedIds(Run);
         _position = new Cursor(run.Payments.Topic);
-        gateway.Store.Load<byte[]>(TopicFeed.Kind, (_, saved) => _position = Cursors.Parse(saved));
-        gateway.Store.Load<MqttSession.Saved>(MqttSession.Kind, (_, saved) => _ids.Restore(saved.Unreleased, saved.Released));
+        gateway.Store.Load(TopicFeed.Kind, (_, saved) => _position = Cursors.Parse(saved));
+        gateway.Store.Load(MqttSession.Kind, (_, saved) => _ids.Restore(saved.Unreleased, saved.Released));
         gateway.Store.SaveLater(this);
     }
 

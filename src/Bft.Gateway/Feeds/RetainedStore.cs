@@ -9,9 +9,10 @@ namespace Bft.Gateway;
 /// <summary>The retained messages of all topics, each saved on its own. Callers must hold the state's lock.</summary>
 internal sealed class RetainedStore(Hub hub) : ISaved
 {
-    public const string Kind = "retained";
-    public const string LinksKind = "links";
     public const string NoRoom = "The gateway has no room to retain the message. Delete others, or raise --limit retained-bytes.";
+
+    public static readonly ValueKind<JsonObject> Kind = new("retained", StateJson.Default.JsonObject);
+    public static readonly ValueKind<JsonObject> LinksKind = new("links", StateJson.Default.JsonObject);
 
     private const int SweepIntervalMs = 1000;
 
@@ -26,8 +27,8 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     public void Load()
     {
         List<(Topic Topic, string Name)> hidden = [];
-        hub.State.Load<JsonObject>(LinksKind, (key, saved) => Restore(new Topic(key), saved));
-        hub.State.Load<JsonObject>(Kind, (key, saved) =>
+        hub.State.Load(LinksKind, (key, saved) => Restore(new Topic(key), saved));
+        hub.State.Load(Kind, (key, saved) =>
         {
             Topic topic = new(key.Split('\n')[0]);
             string name = key[(topic.Name.Length + 1)..];
@@ -45,7 +46,7 @@ internal sealed class RetainedStore(Hub hub) : ISaved
             }
             else
             {
-                hub.State.Put(Kind, key, null);
+                hub.State.Delete(Kind, key);
             }
         });
         foreach (IGrouping<Topic, string> names in hidden.GroupBy(one => one.Topic, one => one.Name))
@@ -129,9 +130,16 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     {
         foreach ((Topic topic, string name) in Interlocked.Exchange(ref _changed, []))
         {
-            hub.State.Put(
-                name is "" ? LinksKind : Kind, name is "" ? topic.Name : $"{topic}\n{name}",
-                    _topics.GetValueOrDefault(topic)?.Snapshot(name));
+            ValueKind<JsonObject> kind = name is "" ? LinksKind : Kind;
+            string key = name is "" ? topic.Name : $"{topic}\n{name}";
+            if (_topics.GetValueOrDefault(topic)?.Snapshot(name) is { } snapshot)
+            {
+                hub.State.Put(kind, key, snapshot.Value);
+            }
+            else
+            {
+                hub.State.Delete(kind, key);
+            }
         }
     }
 

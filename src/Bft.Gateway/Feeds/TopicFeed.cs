@@ -7,8 +7,8 @@ namespace Bft.Gateway;
 /// <summary>How far the gateway has read a topic. Each message passes here once. Callers must hold the state's lock.</summary>
 internal sealed class TopicFeed : ISaved
 {
-    public const string Kind = "topic";
-    public const string PurgeKind = "purged";
+    public static readonly ValueKind<byte[]> Kind = new("topic", StateJson.Default.ByteArray);
+    public static readonly ValueKind<ulong> PurgeKind = new("purged", StateJson.Default.UInt64);
 
     private readonly Hub _hub;
     private readonly Dictionary<FeedReader, Action> _readers = []; // bound: the connections

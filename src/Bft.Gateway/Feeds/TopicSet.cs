@@ -8,7 +8,7 @@ namespace Bft.Gateway;
 /// <summary>The feeds of all topics that a gateway serves. Callers must hold the state's lock, except to wait.</summary>
 internal sealed class TopicSet : IDisposable
 {
-    private const string ServedKind = "served";
+    private static readonly ValueKind<string[]> ServedKind = new("served", StateJson.Default.StringArray);
 
     private readonly Hub _hub;
     private readonly Dictionary<Topic, TopicFeed> _feeds = []; // bound: twice the limit on topics
@@ -76,10 +76,10 @@ internal sealed class TopicSet : IDisposable
 
     public void Load()
     {
-        _hub.State.Load<string[]>(ServedKind, (_, saved) => (_served, _known) = (saved, new(saved.Select(name => new Topic(name)), null)));
-        _hub.State.Load<byte[]>(TopicFeed.Kind, (_, saved) => Restore(Cursors.Parse(saved)));
+        _hub.State.Load(ServedKind, (_, saved) => (_served, _known) = (saved, new(saved.Select(name => new Topic(name)), null)));
+        _hub.State.Load(TopicFeed.Kind, (_, saved) => Restore(Cursors.Parse(saved)));
         _feeds.Values.ToList().ForEach(feed => feed.PurgedUpTo = 0);
-        _hub.State.Load<ulong>(TopicFeed.PurgeKind, (name, counter) => Find(new Topic(name))?.PurgedUpTo = counter);
+        _hub.State.Load(TopicFeed.PurgeKind, (name, counter) => Find(new Topic(name))?.PurgedUpTo = counter);
         foreach (Topic topic in _hub.Options.NamedTopics.Where(Keeps))
         {
             // All messages of a topic that is added later are news.
@@ -146,10 +146,10 @@ internal sealed class TopicSet : IDisposable
         }
 
         _hub.State.CancelSave(feed);
-        _hub.State.Put(TopicFeed.Kind, feed.Topic.Name, null);
+        _hub.State.Delete(TopicFeed.Kind, feed.Topic.Name);
         if (feed.PurgedUpTo > 0)
         {
-            _hub.State.Put(TopicFeed.PurgeKind, feed.Topic.Name, null);
+            _hub.State.Delete(TopicFeed.PurgeKind, feed.Topic.Name);
         }
     }
 

@@ -11,9 +11,10 @@ namespace Bft.Gateway;
 /// </remarks>
 internal sealed class UndeliveredList(StateStore state, int perRecipientMax = 10_000)
 {
-    private const string Kind = "undelivered";
-    private const string OverflowKind = "undelivered-overflow-up-to";
     private const int TotalMax = 100_000;
+
+    private static readonly ValueKind<ulong> Kind = new("undelivered", StateJson.Default.UInt64);
+    private static readonly ValueKind<ulong> OverflowKind = new("undelivered-overflow-up-to", StateJson.Default.UInt64);
 
     // The incarnation counter of each message, by its topic and recipient. bound: TotalMax
     private readonly Dictionary<Topic, Dictionary<string, Dictionary<MessagePosition, ulong>>> _topics = [];
@@ -27,7 +28,7 @@ internal sealed class UndeliveredList(StateStore state, int perRecipientMax = 10
 
     public void Load()
     {
-        state.Load<ulong>(Kind, (key, counter) =>
+        state.Load(Kind, (key, counter) =>
         {
             if (key.Split('\0', 3) is not [var topic, var place, var recipient]
                 || !MessagePosition.TryParse(place, out MessagePosition position))
@@ -37,7 +38,7 @@ internal sealed class UndeliveredList(StateStore state, int perRecipientMax = 10
 
             Insert(recipient, new Topic(topic), position, counter);
         });
-        state.Load<ulong>(OverflowKind, (topic, counter) => _overflown[new Topic(topic)] = counter);
+        state.Load(OverflowKind, (topic, counter) => _overflown[new Topic(topic)] = counter);
     }
 
     /// <summary>Returns false if the list is full. The message then stays in its topic, but is not offered again.</summary>
@@ -73,7 +74,7 @@ internal sealed class UndeliveredList(StateStore state, int perRecipientMax = 10
         }
 
         Count--;
-        state.Put(Kind, KeyOf(recipient, topic, position), null);
+        state.Delete(Kind, KeyOf(recipient, topic, position));
         if (positions.Count == 0 && _topics[topic].Remove(recipient) && _topics[topic].Count == 0)
         {
             _topics.Remove(topic);
@@ -132,7 +133,7 @@ internal sealed class UndeliveredList(StateStore state, int perRecipientMax = 10
         if (_overflown.TryGetValue(kept.Topic, out ulong highest) && highest <= counter)
         {
             _overflown.Remove(kept.Topic);
-            state.Put(OverflowKind, kept.Topic.Name, null);
+            state.Delete(OverflowKind, kept.Topic.Name);
         }
     }
 

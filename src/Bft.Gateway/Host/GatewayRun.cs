@@ -9,7 +9,7 @@ namespace Bft.Gateway;
 /// <param name="process">What outlasts the run.</param>
 internal sealed class GatewayRun(GatewayProcess process)
 {
-    private const string EraKind = "era";
+    private static readonly ValueKind<ulong> EraKind = new("era", StateJson.Default.UInt64);
 
     private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan TidyInterval = TimeSpan.FromSeconds(10);
@@ -61,7 +61,7 @@ internal sealed class GatewayRun(GatewayProcess process)
         {
             ulong era = process.Bus.Client.Cluster.Committee.CounterAt(0);
             ulong saved = 0;
-            topic.Store.Load<ulong>(EraKind, (_, value) => saved = value);
+            topic.Store.Load(EraKind, (_, value) => saved = value);
             if (saved < era)
             {
                 topic.Store.Put(EraKind, "", era);

@@ -13,10 +13,11 @@ namespace Bft.Gateway;
 /// </remarks>
 internal sealed class EventIds
 {
-    private const string Kind = "event-id";
     private const int ListedMax = 8;
     private const int SnapshotIntervalMs = 250;
     private const string NoSnapshot = "0";
+
+    private static readonly ValueKind<Saved> Kind = new("event-id", HttpStateJson.Default.SavedEventId);
 
     private readonly StateStore _state;
     private readonly TimeProvider _time;
@@ -31,7 +32,7 @@ internal sealed class EventIds
         _state = state;
         _time = time;
         List<(string Name, Cursor Position, DateTimeOffset Time)> saved = [];
-        state.Load<Saved>(Kind, (name, snapshot) => saved.Add((name, Cursors.Parse(snapshot.Cursor), snapshot.Time)));
+        state.Load(Kind, (name, snapshot) => saved.Add((name, Cursors.Parse(snapshot.Cursor), snapshot.Time)));
         saved.OrderBy(snapshot => snapshot.Time).ToList().ForEach(snapshot => Keep(snapshot.Name, snapshot.Position));
     }
 
@@ -89,7 +90,7 @@ internal sealed class EventIds
             else
             {
                 _snapshots.Remove(name);
-                _state.Put(Kind, name, null);
+                _state.Delete(Kind, name);
             }
         }
     }
@@ -115,7 +116,7 @@ internal sealed class EventIds
         _oldestFirst.Enqueue(name);
         for (_positions += position.Positions.Count; _positions > _positionsMax && _oldestFirst.Count > 1;)
         {
-            _state.Put(Kind, _oldestFirst.Peek(), null);
+            _state.Delete(Kind, _oldestFirst.Peek());
             _snapshots.Remove(_oldestFirst.Dequeue(), out Cursor? oldest);
             _positions -= oldest!.Positions.Count;
         }

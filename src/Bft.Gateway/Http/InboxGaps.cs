@@ -6,8 +6,9 @@ namespace Bft.Gateway;
 /// <remarks>The inbox's cursor cannot do it, because on a standby's disk it also misses the mail that another has finished.</remarks>
 internal sealed class InboxGaps
 {
-    private const string Kind = "inbox-gap";
     private const string Key = "open";
+
+    private static readonly ValueKind<string> Kind = new("inbox-gap", StateJson.Default.String);
 
     private readonly StateStore _state;
     private readonly InboxProgress _reported; // so that no later run finds the same gap again
@@ -17,7 +18,7 @@ internal sealed class InboxGaps
     {
         _state = state;
         _reported = new InboxProgress(state, "inbox-gone");
-        state.Load<string>(Kind, (_, _) => _found.TrySetResult());
+        state.Load(Kind, (_, _) => _found.TrySetResult());
     }
 
     /// <summary>Is complete while there is a gap that nobody has accepted.</summary>
@@ -39,7 +40,7 @@ internal sealed class InboxGaps
         if (_found.Task.IsCompleted)
         {
             _found = new(TaskCreationOptions.RunContinuationsAsynchronously);
-            _state.Put(Kind, Key, null);
+            _state.Delete(Kind, Key);
         }
 
         return _state.SaveAsync();

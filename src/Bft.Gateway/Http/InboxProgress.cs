@@ -12,13 +12,13 @@ internal sealed class InboxProgress
 
     private readonly OrderedDictionary<StreamId, MessagePosition> _last = []; // bound: StreamsMax
     private readonly StateStore _state;
-    private readonly string _kind;
+    private readonly ValueKind<string> _kind;
 
     public InboxProgress(StateStore state, string kind = "inbox")
     {
         _state = state;
-        _kind = kind;
-        state.Load<string>(kind, (_, text) =>
+        _kind = new(kind, StateJson.Default.String);
+        state.Load(_kind, (_, text) =>
         {
             MessagePosition last = MessagePosition.TryParse(text, out MessagePosition saved)
                 ? saved
@@ -35,7 +35,7 @@ internal sealed class InboxProgress
     {
         if (!_last.Remove(mail.Stream) && _last.Count >= StreamsMax)
         {
-            _state.Put(_kind, _last.GetAt(0).Key.ToString(), null);
+            _state.Delete(_kind, _last.GetAt(0).Key.ToString());
             _last.RemoveAt(0);
         }
 

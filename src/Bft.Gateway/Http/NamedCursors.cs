@@ -5,7 +5,7 @@ namespace Bft.Gateway;
 /// <summary>The durable cursors of event streams. Each user has its own names. Callers must hold the state's lock.</summary>
 internal sealed class NamedCursors
 {
-    public const string Kind = "cursor";
+    public static readonly ValueKind<Saved> Kind = new("cursor", HttpStateJson.Default.SavedCursor);
 
     private readonly Dictionary<(string User, string Name), Cursor> _cursors = []; // bound: the limit on cursors
     private readonly Hub _hub;
@@ -13,7 +13,7 @@ internal sealed class NamedCursors
     public NamedCursors(Hub hub)
     {
         _hub = hub;
-        hub.State.Load<Saved>(Kind, (_, saved) => _cursors[(saved.User, saved.Name)] = Cursors.Parse(saved.Cursor));
+        hub.State.Load(Kind, (_, saved) => _cursors[(saved.User, saved.Name)] = Cursors.Parse(saved.Cursor));
         hub.OnPurged += (kept, _) => OnPurged(kept);
         hub.OnTopicsChanged += DeleteRemoved;
         hub.Holds.OnAsked += AddNeeds;
@@ -36,7 +36,12 @@ internal sealed class NamedCursors
 
     public Task DeleteAsync(User user, string name)
     {
-        _hub.State.Put(Kind, _cursors.Remove((user.Name, name)) ? $"{user.Name}:{name}" : throw new Problem(404, $"There is no cursor '{name}'."), null);
+        if (!_cursors.Remove((user.Name, name)))
+        {
+            throw new Problem(404, $"There is no cursor '{name}'.");
+        }
+
+        _hub.State.Delete(Kind, $"{user.Name}:{name}");
         return _hub.State.SaveAsync();
     }
 
@@ -63,7 +68,7 @@ internal sealed class NamedCursors
             _cursors.Where(one => one.Value.Positions.Count == 0 && _hub.Directory.IsRemoved(one.Value.Topic)).ToArray())
         {
             _cursors.Remove((user, name));
-            _hub.State.Put(Kind, $"{user}:{name}", null);
+            _hub.State.Delete(Kind, $"{user}:{name}");
         }
     }
 

@@ -27,13 +27,13 @@ internal static class DecryptedMessages
         {
             try
             {
-                if (name.Split('/', 2) is [Outgoing.MessageKind, _])
+                if (name.StartsWith($"{Outgoing.MessageKind}/", StringComparison.Ordinal))
                 {
                     JsonObject waiting = Parse(json);
                     Replace(waiting, (publisher, message) => encrypt(new Topic(TextOf(waiting, "topic")), publisher, message));
-                    values[name] = JsonSerializer.SerializeToUtf8Bytes(waiting, StateJson.Of<JsonObject>());
+                    values[name] = JsonSerializer.SerializeToUtf8Bytes(waiting, StateJson.Default.JsonObject);
                 }
-                else if (name.Split('/', 2) is [RetainedStore.Kind, var key])
+                else if (name.Split('/', 2) is [var kind, var key] && kind == RetainedStore.Kind.Name)
                 {
                     values[name] = EncryptRow(Parse(json), (publisher, message) => encrypt(new Topic(key.Split('\n')[0]), publisher, message));
                 }
@@ -56,7 +56,7 @@ internal static class DecryptedMessages
                 : encrypt(publisher, message));
         }
 
-        return JsonSerializer.SerializeToUtf8Bytes(row, StateJson.Of<JsonObject>());
+        return JsonSerializer.SerializeToUtf8Bytes(row, StateJson.Default.JsonObject);
     }
 
     private static void Replace(JsonObject saved, Func<PublicKey, Message, Message> change)

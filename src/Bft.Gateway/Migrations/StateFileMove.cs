@@ -19,7 +19,7 @@ internal sealed class StateFileMove
     public const string MarkName = "state-in-topic";
 
     private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(10);
-    private static readonly string[] KindsOfClients = [MqttSession.Kind, NamedCursors.Kind, RetainedStore.Kind];
+    private static readonly string[] KindsOfClients = [MqttSession.Kind.Name, NamedCursors.Kind.Name, RetainedStore.Kind.Name];
 
     private readonly GatewayProcess _process;
     private readonly string _folder;

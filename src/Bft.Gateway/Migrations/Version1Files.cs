@@ -17,7 +17,7 @@ internal sealed class Version1Files(string folder, Dictionary<string, byte[]> va
     public static string[] In(string folder) => Directory.GetFiles(folder, $"*{Extension}");
 
     /// <summary>Adds the topics that have no position yet. Later releases left the file of a topic that they did not serve.</summary>
-    public void AddTopics(NameMap names) => ForEach(TopicFeed.Kind, Version1Json.Default.Version1Topic, saved =>
+    public void AddTopics(NameMap names) => ForEach(TopicFeed.Kind.Name, Version1Json.Default.Version1Topic, saved =>
     {
         Topic topic = Cursors.Parse(saved.Cursor).Topic;
         if (values.ContainsKey($"{TopicFeed.Kind}/{topic}"))
@@ -31,11 +31,11 @@ internal sealed class Version1Files(string folder, Dictionary<string, byte[]> va
         {
             string name = names.NameOf(topic, subject) ?? $"{topic}/{subject}";
             JsonObject row = new() { ["retained"] = ArrayOf(newest[subject]), ["others"] = ArrayOf(others[subject]) };
-            Put($"{RetainedStore.Kind}/{topic}\n{name}", row);
+            Put(RetainedStore.Kind, $"{topic}\n{name}", row);
         }
 
-        Put($"{RetainedStore.LinksKind}/{topic}", new JsonObject { ["retained"] = ArrayOf([]), ["links"] = ArrayOf(saved.Links ?? []) });
-        Put($"{TopicFeed.Kind}/{topic}", saved.Cursor);
+        Put(RetainedStore.LinksKind, topic.Name, new JsonObject { ["retained"] = ArrayOf([]), ["links"] = ArrayOf(saved.Links ?? []) });
+        Put(TopicFeed.Kind, topic.Name, saved.Cursor);
     });
 
     /// <summary>Adds the sessions, groups and cursors. They had a position in each topic, and no messages.</summary>
@@ -47,23 +47,23 @@ internal sealed class Version1Files(string folder, Dictionary<string, byte[]> va
             AddBacklogs($"{SharedGroup.Kind}/{saved.Filter.GroupKey}", saved.Cursors);
             groups.Add(saved.Filter.GroupKey);
         });
-        ForEach(MqttSession.Kind, Version1Json.Default.Version1Session, saved =>
+        ForEach(MqttSession.Kind.Name, Version1Json.Default.Version1Session, saved =>
         {
             if (saved.Filters.Any(filter => filter.IsShared && !groups.Contains(filter.GroupKey)))
             {
                 throw new FormatException("The position of a shared subscription is lost.");
             }
 
-            string key = $"{MqttSession.Kind}/{saved.ClientId}";
             string[] read = [.. saved.Filters.SelectMany(filter => filter.Topics).Distinct(StringComparer.Ordinal)];
-            AddBacklogs(key, saved.Cursors);
-            Put(key, new MqttSession.Saved(saved.User, read, saved.ExpirySeconds, saved.OfflineSince, saved.Origin, []));
+            AddBacklogs($"{MqttSession.Kind}/{saved.ClientId}", saved.Cursors);
+            Put(MqttSession.Kind, saved.ClientId, new(saved.User, read, saved.ExpirySeconds, saved.OfflineSince, saved.Origin, []));
             foreach (Filter filter in saved.Filters)
             {
-                Put($"{Subscriptions.Kind}/{saved.ClientId}\0{filter.Text}", filter.IsShared ? filter : filter with { Topics = [] });
+                Put(Subscriptions.Kind, $"{saved.ClientId}\0{filter.Text}", filter.IsShared ? filter : filter with { Topics = [] });
             }
         });
-        ForEach(NamedCursors.Kind, StateJson.Of<NamedCursors.Saved>(), saved => Put($"{NamedCursors.Kind}/{saved.User}:{saved.Name}", saved));
+        ForEach(
+            NamedCursors.Kind.Name, NamedCursors.Kind.Format, saved => Put(NamedCursors.Kind, $"{saved.User}:{saved.Name}", saved));
     }
 
     private static string SubjectOf(JsonObject message) =>
@@ -75,11 +75,12 @@ internal sealed class Version1Files(string folder, Dictionary<string, byte[]> va
     {
         foreach (byte[] cursor in cursors)
         {
-            Put($"{Backlog.Kind}/{queue}\0{Cursors.Parse(cursor).Topic}", new Backlog.Saved(queue, cursor, []));
+            Put(Backlog.Kind, $"{queue}\0{Cursors.Parse(cursor).Topic}", new Backlog.Saved(queue, cursor, []));
         }
     }
 
-    private void Put<T>(string name, T value) => values[name] = JsonSerializer.SerializeToUtf8Bytes(value, StateJson.Of<T>());
+    private void Put<T>(ValueKind<T> kind, string key, T value) =>
+        values[$"{kind}/{key}"] = JsonSerializer.SerializeToUtf8Bytes(value, kind.Format);
 
     private void ForEach<T>(string kind, JsonTypeInfo<T> format, Action<T> convert)
     {

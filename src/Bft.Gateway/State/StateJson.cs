@@ -1,11 +1,10 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
-using System.Text.Json.Serialization.Metadata;
 
 namespace Bft.Gateway;
 
-/// <summary>Lists every type that the gateway saves, because a native program cannot serialize by reflection.</summary>
+/// <summary>The plain types that anybody may save. A protocol lists its records in a context of its own.</summary>
 [JsonSourceGenerationOptions(
     JsonSerializerDefaults.Web, RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true,
     GenerationMode = JsonSourceGenerationMode.Metadata)]
@@ -15,17 +14,4 @@ namespace Bft.Gateway;
 [JsonSerializable(typeof(string))]
 [JsonSerializable(typeof(string[]))]
 [JsonSerializable(typeof(JsonObject))]
-[JsonSerializable(typeof(Filter))]
-[JsonSerializable(typeof(Will))]
-[JsonSerializable(typeof(Outgoing.SavedMessage))]
-[JsonSerializable(typeof(Backlog.Saved), TypeInfoPropertyName = "SavedBacklog")]
-[JsonSerializable(typeof(EventIds.Saved), TypeInfoPropertyName = "SavedEventIds")]
-[JsonSerializable(typeof(MqttSession.Saved), TypeInfoPropertyName = "SavedMqttSession")]
-[JsonSerializable(typeof(NamedCursors.Saved), TypeInfoPropertyName = "SavedNamedCursors")]
-[JsonSerializable(typeof(Outgoing.Saved), TypeInfoPropertyName = "SavedOutgoing")]
-[JsonSerializable(typeof(RetainedRun.Saved), TypeInfoPropertyName = "SavedRetainedRun")]
-internal sealed partial class StateJson : JsonSerializerContext
-{
-    /// <exception cref="NotSupportedException">The type is missing from the list.</exception>
-    public static JsonTypeInfo<T> Of<T>() => Default.Options.GetTypeInfo<T>();
-}
+internal sealed partial class StateJson : JsonSerializerContext;

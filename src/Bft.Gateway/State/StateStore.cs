@@ -1,5 +1,4 @@
 using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
@@ -50,31 +49,28 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
     /// <summary>
     /// Passes each saved value of a kind with its key to a function. One that is refused with an exception is deleted.
     /// </summary>
-    public void Load<T>(string kind, Action<string, T> restore)
+    public void Load<T>(ValueKind<T> kind, Action<string, T> restore)
     {
-        // A type that cannot be saved fails here at every start, and not only once it has a value.
-        JsonTypeInfo<T> format = StateJson.Of<T>();
-        foreach ((string name, ReadOnlyMemory<byte> json) in _loaded![kind])
+        foreach ((string name, ReadOnlyMemory<byte> json) in _loaded![kind.Name])
         {
-            string key = name[(kind.Length + 1)..];
+            string key = name[(kind.Name.Length + 1)..];
             try
             {
-                restore(key, JsonSerializer.Deserialize(json.Span, format) ?? throw new FormatException("It is null."));
+                restore(key, JsonSerializer.Deserialize(json.Span, kind.Format) ?? throw new FormatException("It is null."));
             }
             catch (Exception error) when (error is JsonException or FormatException or ArgumentException)
             {
                 log.DamagedValue(name, error.Message);
-                Put(kind, key, null);
+                Delete(kind, key);
             }
         }
     }
 
-    /// <summary>Saves a value as JSON within about a second. Null deletes the key.</summary>
-    public void Put(string kind, string key, object? value)
-    {
-        OnChanged();
-        PutJson($"{kind}/{key}", value);
-    }
+    /// <summary>Saves a value as JSON within about a second.</summary>
+    public void Put<T>(ValueKind<T> kind, string key, T value) =>
+        PutJson($"{kind.Name}/{key}", JsonSerializer.SerializeToUtf8Bytes(value, kind.Format));
+
+    public void Delete<T>(ValueKind<T> kind, string key) => PutJson($"{kind.Name}/{key}", null);
 
     public void SaveLater(ISaved changed)
     {
@@ -142,7 +138,7 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
         }
     }
 
-    protected abstract void PutJson(string name, object? value);
+    protected abstract void PutJson(string name, byte[]? json);
 
     protected void OnChanged()
     {

@@ -1,6 +1,4 @@
 using System.Runtime.CompilerServices;
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway;
@@ -92,12 +90,10 @@ internal sealed class TopicStore(StateLock? stateLock, ILogger log) : StateStore
         return (commit, changes);
     }
 
-    protected override void PutJson(string name, object? value)
+    protected override void PutJson(string name, byte[]? json)
     {
-        value = (value as Lazy<JsonObject>)?.Value ?? value;
-        byte[]? json = value is null ? null : JsonSerializer.SerializeToUtf8Bytes(value, value.GetType(), StateJson.Default);
-        _unsavedJsonBytes += BytesOf(name, json);
         Put(JsonPrefix + name, json);
+        _unsavedJsonBytes += BytesOf(name, json);
     }
 
     private static int BytesOf(string key, byte[]? value) => value is null ? 0 : key.Length + value.Length + 4;

@@ -177,7 +177,7 @@ public sealed class StateTopicTests(GatewayCluster cluster)
 
     [Fact]
     public void A_change_without_the_lock_is_refused() =>
-        Assert.Throws<InvalidOperationException>(() => new TopicStore(new StateLock(), NullLogger.Instance).Put("k", "a", true));
+        Assert.Throws<InvalidOperationException>(() => new TopicStore(new StateLock(), NullLogger.Instance).Put(DeliveryQueue.GapKind, "a", true));
 
     private static async Task KeepAsync(LocalGateway gateway, string id)
     {

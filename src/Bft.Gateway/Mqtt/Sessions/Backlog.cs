@@ -6,7 +6,7 @@ namespace Bft.Gateway;
 /// <summary>The part of a topic that a queue had no room for, and reads later. Callers must hold the state's lock.</summary>
 internal sealed class Backlog : ISaved
 {
-    public const string Kind = "backlog";
+    public static readonly ValueKind<Saved> Kind = new("backlog", MqttStateJson.Default.SavedBacklog);
 
     private readonly DeliveryQueue _queue;
     private readonly TopicFeed _feed;
@@ -96,7 +96,7 @@ internal sealed class Backlog : ISaved
         if (_queue.IsSaved)
         {
             State.CancelSave(this);
-            State.Put(Kind, Key, null);
+            State.Delete(Kind, Key);
         }
     }
 

@@ -116,7 +116,7 @@ internal sealed class Broker
             // The next run tries the rest.
         }
 
-        void Offer(string key, Entry entry) => (key.Split('/', 2) is [MqttSession.Kind, var clientId]
+        void Offer(string key, Entry entry) => (key.Split('/', 2) is [var kind, var clientId] && kind == MqttSession.Kind.Name
             ? _sessions.GetValueOrDefault(clientId)?.Queue
             : _subscriptions.Groups.FirstOrDefault(group => group.Queue.Key == key)?.Queue)?.OfferAgain(entry);
     }

@@ -13,7 +13,7 @@ namespace Bft.Gateway;
 /// <param name="wake">Is called when there may be more to take. It must only signal.</param>
 internal sealed class DeliveryQueue(Router router, string key, Action wake)
 {
-    public const string GapKind = "gap";
+    public static readonly ValueKind<bool> GapKind = new("gap", StateJson.Default.Boolean);
 
     private const int BytesMin = 8 * 1024;
 
@@ -315,7 +315,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         router.Hub.Undelivered.OnEnded(key);
         if (IsSaved && HasGap)
         {
-            State.Put(GapKind, key, null);
+            State.Delete(GapKind, key);
         }
     }
 

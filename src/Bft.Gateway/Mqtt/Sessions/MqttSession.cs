@@ -7,7 +7,7 @@ namespace Bft.Gateway;
 /// </summary>
 internal sealed class MqttSession : ISaved
 {
-    public const string Kind = "session";
+    public static readonly ValueKind<Saved> Kind = new("session", MqttStateJson.Default.SavedSession);
 
     private readonly Dictionary<ushort, Outgoing?> _inFlight = []; // bound: Limits.InFlight; null awaits only a PUBCOMP
     private readonly Queue<Outgoing> _assigned = new(); // bound: Limits.SharedInFlight
@@ -134,7 +134,7 @@ internal sealed class MqttSession : ISaved
         if (Queue.IsSaved)
         {
             State.CancelSave(this);
-            State.Put(Kind, ClientId, null);
+            State.Delete(Kind, ClientId);
         }
     }
 

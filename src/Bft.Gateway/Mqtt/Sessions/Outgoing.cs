@@ -6,8 +6,8 @@ namespace Bft.Gateway;
 /// <summary>A message on its way to one MQTT session or shared group. It changes under the state's lock.</summary>
 internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
 {
-    public const string Kind = "delivery";
-    public const string MessageKind = "message";
+    public static readonly ValueKind<Saved> Kind = new("delivery", MqttStateJson.Default.SavedOutgoing);
+    public static readonly ValueKind<SavedMessage> MessageKind = new("message", MqttStateJson.Default.SavedMessage);
 
     /// <summary>What a delivery counts for beside its message.</summary>
     private const int Overhead = 128;
@@ -106,10 +106,10 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
         if (_isSaved)
         {
             _isSaved = false;
-            Hub.State.Put(Kind, KeyOf(Number), null);
+            Hub.State.Delete(Kind, KeyOf(Number));
             if (--entry.SavedHolders == 0)
             {
-                Hub.State.Put(MessageKind, KeyOf(entry.SavedAs), null);
+                Hub.State.Delete(MessageKind, KeyOf(entry.SavedAs));
             }
         }
     }

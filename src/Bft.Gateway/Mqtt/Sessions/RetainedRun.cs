@@ -9,7 +9,7 @@ namespace Bft.Gateway;
 /// <param name="older">The queue's backlogs, each with the end that its topic had when the filter was added.</param>
 internal sealed class RetainedRun(DeliveryQueue queue, Filter filter, (Backlog Backlog, Cursor End)[] older) : ISaved
 {
-    public const string Kind = "retained-due";
+    public static readonly ValueKind<Saved> Kind = new("retained-due", MqttStateJson.Default.SavedRetainedRun);
 
     /// <summary>A message that is retained later comes as an ordinary message.</summary>
     private readonly long _before = queue.Router.Hub.NextNumber();
@@ -94,7 +94,7 @@ internal sealed class RetainedRun(DeliveryQueue queue, Filter filter, (Backlog B
         Hub.State.CancelSave(this);
         if (_isSaved)
         {
-            Hub.State.Put(Kind, Key, null);
+            Hub.State.Delete(Kind, Key);
         }
     }
 

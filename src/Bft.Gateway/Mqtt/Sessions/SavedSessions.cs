@@ -15,13 +15,13 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
 
     public Dictionary<string, MqttSession> Load()
     {
-        _hub.State.Load<MqttSession.Saved>(MqttSession.Kind, (clientId, saved) =>
+        _hub.State.Load(MqttSession.Kind, (clientId, saved) =>
         {
             MqttSession session = Add(
                 clientId, new User(saved.User, [], saved.Read), saved.ExpirySeconds, saved.OfflineSince, saved.Origin);
             session.Unreleased.Restore(saved.Unreleased, saved.Released);
         });
-        _hub.State.Load<Filter>(Subscriptions.Kind, (key, filter) => subscriptions.Add(
+        _hub.State.Load(Subscriptions.Kind, (key, filter) => subscriptions.Add(
             _sessions.GetValueOrDefault(key.Split('\0')[0]) ?? throw new FormatException("Its session is lost."), filter));
         _queues = _sessions.Values.Select(session => session.Queue).Concat(subscriptions.Groups.Select(group => group.Queue))
             .ToDictionary(queue => queue.Key, StringComparer.Ordinal);
@@ -46,11 +46,11 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
     }
 
     /// <summary>A group whose members were all transient has no queue any more, and that is no damage.</summary>
-    private DeliveryQueue? QueueOf(string queue, string kind, string key)
+    private DeliveryQueue? QueueOf<T>(string queue, ValueKind<T> kind, string key)
     {
         if (!_queues.TryGetValue(queue, out DeliveryQueue? found))
         {
-            _hub.State.Put(kind, key, null);
+            _hub.State.Delete(kind, key);
         }
 
         return found;
@@ -59,7 +59,7 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
     private void LoadDeliveries()
     {
         Dictionary<long, (string Key, Entry Entry)> messages = [];
-        _hub.State.Load<Outgoing.SavedMessage>(Outgoing.MessageKind, (key, saved) =>
+        _hub.State.Load(Outgoing.MessageKind, (key, saved) =>
         {
             Message message = new(saved.Payload) { Subject = saved.Subject, ContentType = saved.ContentType, Headers = saved.Headers };
             PublicKey publisher = new(Convert.FromHexString(saved.Publisher));
@@ -67,7 +67,7 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
             entry.Counter = saved.Counter;
             messages[entry.SavedAs = _hub.RestoreNumber(key)] = (key, entry);
         });
-        _hub.State.Load<Outgoing.Saved>(Outgoing.Kind, (key, saved) =>
+        _hub.State.Load(Outgoing.Kind, (key, saved) =>
         {
             long number = _hub.RestoreNumber(key);
             if (QueueOf(saved.Queue, Outgoing.Kind, key) is not { } queue)
@@ -84,7 +84,7 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
             if (entry.Name is null)
             {
                 GiveUpUnserved(entry.Topic);
-                _hub.State.Put(Outgoing.Kind, key, null);
+                _hub.State.Delete(Outgoing.Kind, key);
                 return;
             }
 
@@ -92,16 +92,16 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
         });
         foreach ((string key, _) in messages.Values.Where(message => message.Entry.SavedHolders == 0))
         {
-            _hub.State.Put(Outgoing.MessageKind, key, null);
+            _hub.State.Delete(Outgoing.MessageKind, key);
         }
     }
 
     private void LoadPositions()
     {
-        _hub.State.Load<bool>(DeliveryQueue.GapKind, (key, _) => QueueOf(key, DeliveryQueue.GapKind, key)?.OnGap());
-        _hub.State.Load<Backlog.Saved>(Backlog.Kind, (key, saved) =>
+        _hub.State.Load(DeliveryQueue.GapKind, (key, _) => QueueOf(key, DeliveryQueue.GapKind, key)?.OnGap());
+        _hub.State.Load(Backlog.Kind, (key, saved) =>
         {
-            _hub.State.Put(Backlog.Kind, key, null); // A backlog that goes on saves itself again.
+            _hub.State.Delete(Backlog.Kind, key); // A backlog that goes on saves itself again.
             Backlog? backlog = _queues.GetValueOrDefault(saved.Queue) is { } queue ? FallBehind(queue, Cursors.Parse(saved.Cursor)) : null;
             foreach ((string filter, byte[] start) in saved.Starts)
             {
@@ -110,9 +110,9 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
 
             Array.ForEach(saved.Replaced ?? [], one => backlog?.Replace(one.Old, Cursors.Parse(one.Until)));
         });
-        _hub.State.Load<RetainedRun.Saved>(RetainedRun.Kind, (key, saved) =>
+        _hub.State.Load(RetainedRun.Kind, (key, saved) =>
         {
-            _hub.State.Put(RetainedRun.Kind, key, null);
+            _hub.State.Delete(RetainedRun.Kind, key);
             if (_sessions.GetValueOrDefault(saved.Queue.Split('/', 2)[^1]) is { } session
                 && session.Filters.GetValueOrDefault(saved.Filter) is { } filter)
             {

@@ -9,7 +9,7 @@ namespace Bft.Gateway;
 /// <param name="wake">Is called when <see cref="Distribute"/> is due. It must only signal.</param>
 internal sealed class Subscriptions(Router router, Action wake)
 {
-    public const string Kind = "filter";
+    public static readonly ValueKind<Filter> Kind = new("filter", MqttStateJson.Default.Filter);
 
     private readonly Hub _hub = router.Hub;
     private readonly Dictionary<string, SharedGroup> _groups = new(StringComparer.Ordinal); // bound: the limit on subscriptions
@@ -160,10 +160,19 @@ internal sealed class Subscriptions(Router router, Action wake)
 
     public void Save(MqttSession session, string text)
     {
-        if (session.Queue.IsSaved)
+        if (!session.Queue.IsSaved)
         {
-            Filter? filter = session.Filters.GetValueOrDefault(text);
-            _hub.State.Put(Kind, $"{session.ClientId}\0{text}", filter);
+            return;
+        }
+
+        string key = $"{session.ClientId}\0{text}";
+        if (session.Filters.TryGetValue(text, out Filter? filter))
+        {
+            _hub.State.Put(Kind, key, filter);
+        }
+        else
+        {
+            _hub.State.Delete(Kind, key);
         }
     }
 

@@ -12,8 +12,9 @@ internal sealed record Will(
     long Number, string ClientId, string User, DateTimeOffset Since, uint DelaySeconds, string Name, byte[] Payload, int Qos, bool IsRetained,
     string? ContentType, string? ResponseTopic, byte[]? CorrelationData, uint ExpirySeconds, bool IsUtf8, MessageHeader[] Properties)
 {
-    public const string Kind = "will";
     public const string Header = "mqtt-will";
+
+    public static readonly ValueKind<Will> Kind = new("will", MqttStateJson.Default.Will);
 
     /// <summary>Names it in its message, so that the next run does not publish it again.</summary>
     [JsonIgnore]

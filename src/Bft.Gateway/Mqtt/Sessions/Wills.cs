@@ -29,7 +29,7 @@ internal sealed class Wills(Hub hub, MessageMap messages, EarlierMessages earlie
     public void Load(Func<string, bool> hasSession)
     {
         List<Will> saved = [];
-        hub.State.Load<Will>(
+        hub.State.Load(
             Will.Kind, (key, will) => saved.Add(will with { Number = hub.RestoreNumber(key), IsLeftOver = true }));
         foreach (Will will in saved.OrderBy(will => will.Number))
         {
@@ -66,7 +66,7 @@ internal sealed class Wills(Hub hub, MessageMap messages, EarlierMessages earlie
     {
         if (will is not null)
         {
-            hub.State.Put(Will.Kind, KeyOf(will), null);
+            hub.State.Delete(Will.Kind, KeyOf(will));
             _unread.Remove(will.Mark);
         }
     }
