@@ -3,7 +3,11 @@ using Bft.Client;
 namespace Bft.Gateway;
 
 /// <summary>The gateway cannot start, because this machine refuses something. The message says what to do.</summary>
-internal sealed class GatewayException(string message, Exception? cause = null) : BftException(message, cause);
+internal sealed class GatewayException(string message, Exception? cause = null) : BftException(message, cause)
+{
+    public static GatewayException CannotListen(Exception error, string option) =>
+        new($"{error.Message.TrimEnd('.')}. Choose another address with {option}.", error);
+}
 
 /// <summary>The run has ended, because it is superseded or cut off. A standby then waits again.</summary>
 internal sealed class RunEndedException(string reason) : Exception(reason)

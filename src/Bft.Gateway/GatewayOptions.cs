@@ -1,5 +1,6 @@
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
+using Bft.Client;
 using Bft.Node;
 using Bft.Protocol.Model;
 using Bft.Storage;
@@ -16,11 +17,18 @@ internal sealed record VirtualHostOptions(string Name, Topic Topic, bool IsShare
 /// <summary>The settings of a gateway.</summary>
 internal sealed record GatewayOptions
 {
+    /// <summary>A journal would publish a crashed run's last messages whenever its disk is used again, perhaps days later.</summary>
+    public static PublisherOptions Publishing { get; } =
+        new() { DisposeTimeout = TimeSpan.FromSeconds(2), KeepJournal = false, AllowLossOnDispose = true };
+
     public IPEndPoint? Mqtt { get; init; }
 
     public IPEndPoint? Http { get; init; }
 
     public IPEndPoint? Amqp { get; init; }
+
+    /// <summary>Protocols beside those that <see cref="Protocols"/> lists.</summary>
+    public IReadOnlyList<ProtocolEntry> OtherProtocols { get; init; } = [];
 
     /// <summary>Their topics must be among <see cref="NamedTopics"/>.</summary>
     public IReadOnlyList<VirtualHostOptions> VirtualHosts { get; init; } = [];
@@ -112,9 +120,6 @@ internal sealed record GatewayOptions
 
     public IEnumerable<Topic> NamedTopics => AllTopics.Except(Patterns);
 
-    /// <summary>G2: the queues get only such messages as the next run is sure to find.</summary>
-    public bool RequiresQuorum(Topic topic) => VirtualHosts.Any(host => host.Topic == topic);
-
     /// <summary>Returns a sentence that says why a gateway must not start with these settings, or null.</summary>
     public string? WhyIllegal() =>
         Amqp is not null && VirtualHosts.Count == 0 ? "AMQP needs a topic for its virtual host. Add one, as in --vhost /=jobs."
@@ -132,7 +137,8 @@ internal sealed record GatewayOptions
         : AllowsAnyLocalUser && Users is not null ? "use only one of --allow-any-local-user and --users."
         : AllowsPlaintext && Certificates is not null ? "use only one of --no-tls and --tls-cert."
         : (Users is null || (Certificates is null && !AllowsPlaintext))
-            && new[] { Mqtt, Http, Amqp }.FirstOrDefault(at => at is not null && !IPAddress.IsLoopback(at.Address)) is { } open
+            && Protocols.Of(this).Select(protocol => protocol.Address)
+                .FirstOrDefault(at => at is not null && !IPAddress.IsLoopback(at.Address)) is { } open
             ? $"{open} is not a loopback address, and every client would act with the gateway's key. "
                 + (AllowsPlaintext ? "Add --users."
                     : "Add --tls-cert, --tls-key and --users. In a private network, --no-tls can replace the first two.")

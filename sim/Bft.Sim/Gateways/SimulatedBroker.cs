@@ -9,7 +9,7 @@ namespace Bft.Sim.Gateways;
 /// <summary>Feeds one run's real virtual host from the modelled topic, and reports what it is done with.</summary>
 internal sealed class SimulatedBroker : IHostEvents
 {
-    private const string Recipient = UndeliveredMessages.VirtualHost;
+    private const string Recipient = HostFeed.Recipient;
 
     private readonly GatewaysRun _run;
     private readonly SimulatedGateway _gateway;

@@ -7,7 +7,9 @@ namespace Bft.Gateway.Amqp;
 
 /// <summary>Fetches the contents that queues lack from the witnesses, and finds out what retention has deleted.</summary>
 /// <remarks>Its methods take the state's lock.</remarks>
-internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapping)
+internal sealed class ContentFetcher(
+    HostFeed feed, MessageMapping mapping, TopicSource source, TopicHold hold, EntryDecoder decoder, BftClient client,
+    StateLock stateLock, RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
 {
     private const int Workers = 4;
 
@@ -24,16 +26,12 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
 
     private readonly HashSet<MessageQueue> _fetching = []; // bound: Workers times QueuesPerFetch
 
-    public Signal Wanted { get; } = new();
-
     private VirtualHost Host => feed.Host;
-
-    private TopicHold Hold => hub.Holds.Of(feed.Topic);
 
     public Task RunAsync(CancellationToken cancellationToken) => Task.WhenAll(
     [
-        .. Enumerable.Range(0, Workers).Select(_ => hub.Run(() => RepeatAsync(FetchNextAsync, cancellationToken))),
-        hub.Run(() => RepeatAsync(CheckRetentionAsync, cancellationToken)),
+        .. Enumerable.Range(0, Workers).Select(_ => lifetime.Run(() => RepeatAsync(FetchNextAsync, cancellationToken))),
+        lifetime.Run(() => RepeatAsync(CheckRetentionAsync, cancellationToken)),
     ]);
 
     private static IEnumerable<QueuedMessage> WithinFewBatches(List<QueuedMessage> messages)
@@ -55,10 +53,10 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
             {
                 if (!cancellationToken.IsCancellationRequested)
                 {
-                    hub.Monitoring.OnReadFailed(feed.Topic, error.Message);
+                    monitoring.OnReadFailed(feed.Topic, error.Message);
                 }
 
-                await hub.Time.PauseAsync(Retries.Delay(), cancellationToken);
+                await time.PauseAsync(Retries.Delay(), cancellationToken);
             }
         }
     }
@@ -66,10 +64,10 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
     private async Task FetchNextAsync(CancellationToken cancellationToken)
     {
         List<MessageQueue> queues = [];
-        await hub.StateLock.WaitUntilAsync(Wanted, () => TakeStarving(queues), cancellationToken);
+        await stateLock.WaitUntilAsync(feed.Starving, () => TakeStarving(queues), cancellationToken);
         try
         {
-            ILookup<MessagePosition, (MessageQueue Queue, QueuedMessage Message)> wanted = hub.StateLock.Locked(() => queues
+            ILookup<MessagePosition, (MessageQueue Queue, QueuedMessage Message)> wanted = stateLock.Locked(() => queues
                 .SelectMany(queue => WithinFewBatches(queue.FindMissing(Host.Budget.ReadAheadBytes / queues.Count))
                     .Select(message => (queue, message)))
                 .ToLookup(one => one.message.Position));
@@ -91,7 +89,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
                 Attach(isIntact ? mapping.ToContent(manifest.WithBody(body)) : null, wanted[manifest.Position]);
             }
 
-            using (hub.StateLock.Enter())
+            using (stateLock.Enter())
             {
                 foreach ((_, QueuedMessage message) in deleted.SelectMany(position => wanted[position]))
                 {
@@ -101,7 +99,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
         }
         finally
         {
-            using (hub.StateLock.Enter())
+            using (stateLock.Enter())
             {
                 _fetching.ExceptWith(queues);
                 queues.ForEach(Host.Schedule);
@@ -120,7 +118,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
 
     private void OnFound(Delivery delivery, ILookup<MessagePosition, (MessageQueue, QueuedMessage)> wanted, List<Entry> manifests)
     {
-        Entry entry = Entry.Of(delivery, hub.Bus, hub.Names);
+        Entry entry = decoder.Decode(delivery);
         if (entry.Large?.Manifest is not null)
         {
             manifests.Add(entry);
@@ -132,8 +130,8 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
         else
         {
             // G11: the message opened when it was routed, so this host lacks a key, and its queues wait for that.
-            hub.Monitoring.OnUndecryptable(feed.Topic);
-            using (hub.StateLock.Enter())
+            monitoring.OnUndecryptable(feed.Topic);
+            using (stateLock.Enter())
             {
                 foreach ((MessageQueue queue, _) in wanted[entry.Position])
                 {
@@ -146,7 +144,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
     /// <summary>Returns the joined parts of a large message, or null if one is deleted.</summary>
     private async Task<byte[]?> FetchBodyAsync(Entry manifest, CancellationToken cancellationToken)
     {
-        MessagePosition[] positions = hub.StateLock.Locked(() => Host.LargeBodies.PartsOf(manifest.Position));
+        MessagePosition[] positions = stateLock.Locked(() => Host.LargeBodies.PartsOf(manifest.Position));
         Dictionary<MessagePosition, byte[]> parts = [];
         await FetchAsync(positions, part => parts[part.MessagePosition] = part.Message.Payload.ToArray(), cancellationToken);
         if (parts.Count < positions.Length)
@@ -167,7 +165,7 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
 
     private void Attach(Content? content, IEnumerable<(MessageQueue Queue, QueuedMessage Message)> wanted)
     {
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             foreach ((MessageQueue queue, QueuedMessage message) in wanted)
             {
@@ -181,11 +179,11 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
     /// <summary>A listing only says where to look. A message counts as deleted when a fetch has proved that.</summary>
     private async Task CheckRetentionAsync(CancellationToken cancellationToken)
     {
-        await Task.Delay(RetentionInterval, hub.Time, cancellationToken);
-        if (!Hold.MayHaveCopies && hub.StateLock.Locked(() => feed.MayRead && Host.Topology.AllQueues.Any(queue => queue.Store.Ready > 0)))
+        await Task.Delay(RetentionInterval, time, cancellationToken);
+        if (!hold.MayHaveCopies && stateLock.Locked(() => feed.MayRead && Host.Topology.AllQueues.Any(queue => queue.Store.Ready > 0)))
         {
-            IReadOnlyList<StreamInfo> listed = await hub.Client.GetStreamsAsync(feed.Topic, cancellationToken: cancellationToken);
-            List<MessagePosition> doubted = hub.StateLock.Locked(() => listed
+            IReadOnlyList<StreamInfo> listed = await client.GetStreamsAsync(feed.Topic, cancellationToken: cancellationToken);
+            List<MessagePosition> doubted = stateLock.Locked(() => listed
                 .Select(stream => (stream.Stream,
                     Floor: Math.Min(stream.Start.Value, Host.Streams.Position.PositionOf(stream.Stream).Next.Value)))
                 .Where(stream => stream.Floor > Host.Streams.Find(stream.Stream)?.Floor)
@@ -201,16 +199,16 @@ internal sealed class ContentFetcher(Hub hub, HostFeed feed, MessageMapping mapp
         IReadOnlyList<MessagePosition> deleted = [];
         if (positions.Any())
         {
-            Cursor read = hub.StateLock.Locked(Host.Streams.Position.Copy);
-            await hub.CatchUps.RunAsync(
-                async token => deleted = await Hold.FetchAsync(read, positions, onFound, token),
+            Cursor read = stateLock.Locked(Host.Streams.Position.Copy);
+            await source.CatchUpSlots.RunAsync(
+                async token => deleted = await hold.FetchAsync(read, positions, onFound, token),
                 () => false,
                 cancellationToken);
         }
 
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
-            foreach (MessagePosition position in Hold.MayHaveCopies ? [] : deleted)
+            foreach (MessagePosition position in hold.MayHaveCopies ? [] : deleted)
             {
                 KnownStream? stream = Host.Streams.Find(position.Stream);
                 stream?.Floor = Math.Max(stream.Floor, position.Sequence.Value + 1);

@@ -4,7 +4,7 @@ namespace Bft.Gateway.Amqp;
 
 /// <summary>G3: the messages of a virtual host that are confirmed and not routed yet. The state's lock guards it.</summary>
 /// <remarks>Every method except a publish and an ack waits for them, so that no client can tell that they were late.</remarks>
-internal sealed class EarlyConfirms(HostFeed feed, Hub hub)
+internal sealed class EarlyConfirms(HostFeed feed, StateLock stateLock, TimeProvider time)
 {
     /// <summary>A message that takes longer waits for a quorum, and clients must still be able to empty their queues.</summary>
     private const long ShortWaitMs = 2000;
@@ -16,11 +16,11 @@ internal sealed class EarlyConfirms(HostFeed feed, Hub hub)
     private long _pausedUntilMs = long.MinValue;
 
     /// <summary>Whether a method has just had to wait, so that confirms wait for the routing instead.</summary>
-    public bool IsPaused => hub.Time.MonotonicMs < _pausedUntilMs;
+    public bool IsPaused => time.MonotonicMs < _pausedUntilMs;
 
     public void Add(CertifiedBatch batch, int index)
     {
-        Confirmed message = new(batch, index, hub.Time.MonotonicMs);
+        Confirmed message = new(batch, index, time.MonotonicMs);
         int at = _highest.FindIndex(one => one.Batch.Header.Id == batch.Header.Id);
         if (at < 0)
         {
@@ -41,7 +41,7 @@ internal sealed class EarlyConfirms(HostFeed feed, Hub hub)
     public Task WhenRoutedAsync(bool isShort, CancellationToken cancellationToken)
     {
         Confirmed[] confirmed;
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             if (_highest.Count == 0)
             {
@@ -49,13 +49,13 @@ internal sealed class EarlyConfirms(HostFeed feed, Hub hub)
             }
 
             confirmed = [.. _highest];
-            _pausedUntilMs = hub.Time.MonotonicMs + PauseMs;
+            _pausedUntilMs = time.MonotonicMs + PauseMs;
         }
 
-        return hub.StateLock.WaitUntilAsync(
+        return stateLock.WaitUntilAsync(
             feed.Progress, () => feed.Host.Room.IsFull || Array.TrueForAll(confirmed, IsOver), cancellationToken);
 
-        bool IsOver(Confirmed one) => IsRouted(one) || (isShort && hub.Time.MonotonicMs - one.AtMs >= ShortWaitMs);
+        bool IsOver(Confirmed one) => IsRouted(one) || (isShort && time.MonotonicMs - one.AtMs >= ShortWaitMs);
     }
 
     private bool IsRouted(Confirmed message) => feed.HasRouted(message.Batch, message.Index);

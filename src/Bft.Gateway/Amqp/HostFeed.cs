@@ -9,14 +9,23 @@ namespace Bft.Gateway.Amqp;
 /// </summary>
 internal sealed class HostFeed : IHostEvents
 {
+    /// <summary>Names it among the recipients of undelivered messages. A topic has one virtual host.</summary>
+    public const string Recipient = "amqp";
+
     private const int EntriesPerLock = 256;
     private const int EffortPerLock = 2 * QueueScheduler.EffortPerPump;
     private const int TickMs = 1000;
     private const int StartPollMs = 20;
     private const string KeyTooLong = "its exchange or routing key is too long";
 
-    private readonly Hub _hub;
     private readonly MessageMapping _mapping;
+    private readonly TopicSet _feeds;
+    private readonly TopicSource _source;
+    private readonly UndeliveredMessages _undelivered;
+    private readonly BftClient _client;
+    private readonly StateLock _stateLock;
+    private readonly Monitoring _monitoring;
+    private readonly TimeProvider _time;
     private readonly Signal _work = new();
 
     // bound: the messages in flight, since it is emptied whenever there are none
@@ -27,13 +36,23 @@ internal sealed class HostFeed : IHostEvents
     private long _tickAt;
 
     /// <exception cref="FormatException">The saved state is damaged.</exception>
-    public HostFeed(AmqpBroker broker, VirtualHostOptions options)
+    public HostFeed(
+        VirtualHostOptions options, MessageMapping mapping, QueueBudget budget, TopicSet feeds, TopicSource source,
+        UndeliveredMessages undelivered, BftClient client, TopicStore store, StateLock stateLock, Monitoring monitoring, TimeProvider time)
     {
-        (_hub, _mapping, Options) = (broker.Hub, broker.Mapping, options);
-        Host = new VirtualHost(WireText.FromUnicode(options.Name), Topic, broker.State.Store, broker.Budget, this);
-        Fetcher = new ContentFetcher(_hub, this, _mapping);
-        EarlyConfirms = new EarlyConfirms(this, _hub);
-        _hub.OnPurged += (kept, _) =>
+        _mapping = mapping;
+        _feeds = feeds;
+        _source = source;
+        _undelivered = undelivered;
+        _client = client;
+        _stateLock = stateLock;
+        _monitoring = monitoring;
+        _time = time;
+        Options = options;
+        Host = new VirtualHost(WireText.FromUnicode(options.Name), Topic, store, budget, this);
+        EarlyConfirms = new EarlyConfirms(this, stateLock, time);
+        _source.RequireQuorum(Topic);
+        _feeds.OnPurged += (kept, _) =>
         {
             if (kept.Topic == Topic)
             {
@@ -48,7 +67,8 @@ internal sealed class HostFeed : IHostEvents
 
     public VirtualHost Host { get; }
 
-    public ContentFetcher Fetcher { get; }
+    /// <summary>Is set when a queue lacks the contents of its next messages.</summary>
+    public Signal Starving { get; } = new();
 
     public EarlyConfirms EarlyConfirms { get; }
 
@@ -62,9 +82,9 @@ internal sealed class HostFeed : IHostEvents
     public int InFlight { get; set; }
 
     /// <summary>Whether the gateway's key may read the topic. Without that right, its clients can only publish.</summary>
-    public bool MayRead => _hub.Topics.MayRead(Topic);
+    public bool MayRead => _feeds.MayRead(Topic);
 
-    public long Now => _hub.Time.WallMs;
+    public long Now => _time.WallMs;
 
     /// <summary>Tells whether a certified message is in its queues, or will not get there for now.</summary>
     public bool HasRouted(CertifiedBatch batch, int index) =>
@@ -79,11 +99,11 @@ internal sealed class HostFeed : IHostEvents
     /// <summary>The caller must not hold the lock.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        await using ITimer timer = _hub.Time.SetEvery(Timeout.InfiniteTimeSpan, _work);
+        await using ITimer timer = _time.SetEvery(Timeout.InfiniteTimeSpan, _work);
         for (long wakeAt = 0; !cancellationToken.IsCancellationRequested;)
         {
             bool isBusy;
-            using (_hub.StateLock.Enter())
+            using (_stateLock.Enter())
             {
                 Work();
                 isBusy = Host.Scheduler.HasBackgroundWork;
@@ -109,21 +129,21 @@ internal sealed class HostFeed : IHostEvents
 
     public void OnWork() => _work.Set();
 
-    public void OnStarving() => Fetcher.Wanted.Set();
+    public void OnStarving() => Starving.Set();
 
-    public void OnDelivered() => _hub.Monitoring.OnDelivered();
+    public void OnDelivered() => _monitoring.OnDelivered();
 
     public void OnExpired(MessageQueue queue) =>
-        _hub.Monitoring.OnExpired(Topic.Name, $"the queue {WireText.ToUnicode(queue.Name)}");
+        _monitoring.OnExpired(Topic.Name, $"the queue {WireText.ToUnicode(queue.Name)}");
 
     public void OnLettersHeld(MessageQueue queue, MessageQueue target) =>
-        _hub.Monitoring.OnLettersHeld(Topic, WireText.ToUnicode(queue.Name), WireText.ToUnicode(target.Name));
+        _monitoring.OnLettersHeld(Topic, WireText.ToUnicode(queue.Name), WireText.ToUnicode(target.Name));
 
     public void OnDropped(MessageQueue queue, long count, string why)
     {
         if (count > 0)
         {
-            _hub.Monitoring.OnQueueDropped(Topic, WireText.ToUnicode(queue.Name), count, why);
+            _monitoring.OnQueueDropped(Topic, WireText.ToUnicode(queue.Name), count, why);
         }
     }
 
@@ -131,7 +151,7 @@ internal sealed class HostFeed : IHostEvents
     {
         if (count > 0)
         {
-            _hub.Monitoring.OnQueueLost(Topic, WireText.ToUnicode(queue.Name), count);
+            _monitoring.OnQueueLost(Topic, WireText.ToUnicode(queue.Name), count);
         }
     }
 
@@ -139,17 +159,17 @@ internal sealed class HostFeed : IHostEvents
     /// <remarks>The topic's feed has found its end before the last process stopped, so that end may be too early.</remarks>
     public async Task FindEndAsync(CancellationToken cancellationToken)
     {
-        while (!cancellationToken.IsCancellationRequested && _hub.StateLock.Locked(() => Host.IsRecovering && _end is null))
+        while (!cancellationToken.IsCancellationRequested && _stateLock.Locked(() => Host.IsRecovering && _end is null))
         {
             try
             {
-                Cursor end = _hub.StateLock.Locked(() => MayRead)
-                    ? await _hub.Client.GetQuorumHeadAsync(Topic, cancellationToken)
+                Cursor end = _stateLock.Locked(() => MayRead)
+                    ? await _client.GetQuorumHeadAsync(Topic, cancellationToken)
                     : new(Topic);
-                using (_hub.StateLock.Enter())
+                using (_stateLock.Enter())
                 {
                     _end = end;
-                    if (_hub.Topics.Find(Topic) is { } feed && !feed.Head.Covers(end))
+                    if (_feeds.Find(Topic) is { } feed && !feed.Head.Covers(end))
                     {
                         feed.Loop.Restart();
                     }
@@ -161,10 +181,10 @@ internal sealed class HostFeed : IHostEvents
             {
                 if (error is BftException)
                 {
-                    _hub.Monitoring.OnReadFailed(Topic, error.Message);
+                    _monitoring.OnReadFailed(Topic, error.Message);
                 }
 
-                await _hub.Time.PauseAsync(Retries.Delay(), cancellationToken);
+                await _time.PauseAsync(Retries.Delay(), cancellationToken);
             }
         }
     }
@@ -172,8 +192,8 @@ internal sealed class HostFeed : IHostEvents
     /// <summary>G11: routes the messages that earlier runs could not. The caller must not hold the lock.</summary>
     public async Task RetryUndeliveredAsync(CancellationToken cancellationToken)
     {
-        await _hub.StateLock.WaitUntilAsync(Progress, () => _reader is not null && !Host.IsRecovering, cancellationToken);
-        await _hub.Undelivered.RetryAsync(Topic, recipient => recipient is UndeliveredMessages.VirtualHost, Offer, cancellationToken);
+        await _stateLock.WaitUntilAsync(Progress, () => _reader is not null && !Host.IsRecovering, cancellationToken);
+        await _undelivered.RetryAsync(Topic, recipient => recipient is Recipient, Offer, cancellationToken);
 
         void Offer(string _, Entry entry)
         {
@@ -232,16 +252,16 @@ internal sealed class HostFeed : IHostEvents
         Host.FinishRecovery(end);
         Host.Pump();
         long messages = Host.Topology.AllQueues.Sum(queue => queue.Store.Ready);
-        _hub.Monitoring.Log.HostRestored(Options.Name, Host.Topology.AllQueues.Count, messages);
+        _monitoring.Log.HostRestored(Options.Name, Host.Topology.AllQueues.Count, messages);
         if (Host.HasCrashed && messages > 0)
         {
-            _hub.Monitoring.Log.HostRecovered(Options.Name);
+            _monitoring.Log.HostRecovered(Options.Name);
         }
     }
 
     private void OpenReader()
     {
-        if (_reader is not null || _hub.Topics.Find(Topic) is not { IsBarred: false } feed)
+        if (_reader is not null || _feeds.Find(Topic) is not { IsBarred: false } feed)
         {
             return;
         }
@@ -311,7 +331,7 @@ internal sealed class HostFeed : IHostEvents
 
         foreach (QueuedMessage earlier in parts.Where(one => !one.Stream.IsPurged))
         {
-            _hub.Undelivered.Keep(UndeliveredMessages.VirtualHost, Topic, earlier.Position, earlier.Stream.Counter);
+            _undelivered.Keep(Recipient, Topic, earlier.Position, earlier.Stream.Counter);
         }
 
         Keep(whole, !isCarried ? KeyTooLong : length is null ? TooLarge : "parts of it are missing");
@@ -321,11 +341,11 @@ internal sealed class HostFeed : IHostEvents
     private void RouteWhole(Entry entry, KnownStream stream, int missingBodyBytes)
     {
         Content? content = _mapping.ToContent(entry);
-        if (entry.IsHidden(_hub.Time))
+        if (entry.IsHidden(_time))
         {
             if (content is not null && Host.Reaches(content))
             {
-                _hub.Monitoring.OnDropped(Topic, $"No queue gets {entry.Position} (Expired).");
+                _monitoring.OnDropped(Topic, $"No queue gets {entry.Position} (Expired).");
             }
         }
         else if (entry.Error is not null || content is null)
@@ -340,7 +360,7 @@ internal sealed class HostFeed : IHostEvents
     }
 
     /// <summary>G11: the headers that route a message may be encrypted, so it is kept even if no binding seems to match.</summary>
-    private void Keep(Entry entry, string reason) => _hub.Undelivered.Keep(UndeliveredMessages.VirtualHost, entry, reason);
+    private void Keep(Entry entry, string reason) => _undelivered.Keep(Recipient, entry, reason);
 
     private void Enqueue(Entry entry, KnownStream stream, Content content)
     {
@@ -369,7 +389,7 @@ internal sealed class HostFeed : IHostEvents
     private void OnGap(SlotsSkipped gap)
     {
         Host.Streams.OnMoved(gap.Stream);
-        _hub.Monitoring.OnNotRouted(Topic, (long)(gap.Floor.Value - gap.First.Value));
+        _monitoring.OnNotRouted(Topic, (long)(gap.Floor.Value - gap.First.Value));
     }
 
     private void DropPurged()

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Unicode;
+using Bft.Client;
 using Bft.Crypto;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
@@ -25,7 +26,7 @@ internal enum PublishMarks : byte
 }
 
 /// <summary>Turns AMQP messages into Bft's and back. docs/design/wire.md lists the headers. Thread-safe.</summary>
-internal sealed class MessageMapping(Hub hub)
+internal sealed class MessageMapping(BftClient client, GatewayOptions options, Monitoring monitoring, TimeProvider time)
 {
     private const string PropertiesHeader = "amqp-properties";
     private const string MarksHeader = "amqp-marks";
@@ -43,14 +44,17 @@ internal sealed class MessageMapping(Hub hub)
     private const int PropertyBytesMax = Frame.BytesMax - (16 * 1024);
 
     /// <summary>It keeps the place and the length of the time that <see cref="Stamp"/> sets.</summary>
-    private readonly MessageHeader _anyTime = new(TimeHeader, DigitsOf(hub.Time.WallMs));
-    private readonly BodyBuilder _judge = new(hub.Client.Cluster.Limits);
+    private readonly MessageHeader _anyTime = new(TimeHeader, DigitsOf(time.WallMs));
+    private readonly BodyBuilder _judge = new(client.Cluster.Limits);
     private volatile Tuple<PublicKey, string?, FieldValue>? _lastPublisher;
 
     /// <summary>A manifest must have room for the hashes of all parts.</summary>
-    public int BodyBytesMax => (int)Math.Min(hub.Limits.MessageBytes, (long)PartBytes * Math.Min(LargePiece.PartsMax, PartBytes / 64));
+    public int BodyBytesMax => (int)Math.Min(options.Limits.MessageBytes, (long)PartBytes * Math.Min(LargePiece.PartsMax, PartBytes / 64));
 
-    public int PartBytes { get; } = LargeMessages.PartBytesIn(hub.Client.Cluster.Limits);
+    /// <summary>The size of the cluster's largest message.</summary>
+    public int UnsplitBytesMax => client.Cluster.Limits.MessageBytesMax;
+
+    public int PartBytes { get; } = LargeMessages.PartBytesIn(client.Cluster.Limits);
 
     /// <summary>Sets the time from which a result of <see cref="ToPublication"/> ages.</summary>
     public static void Stamp(Publication publication, long nowMs) =>
@@ -96,16 +100,16 @@ internal sealed class MessageMapping(Hub hub)
 
     /// <summary>Tells whether an AMQP client of this gateway has sent a message, so that it has the gateway's time.</summary>
     public bool IsFromOwnClient(Entry entry) =>
-        entry.Publisher == hub.Client.Identity && entry.FindHeader(PropertiesHeader) is not null;
+        entry.Publisher == client.Identity && entry.FindHeader(PropertiesHeader) is not null;
 
     public PublishMarks MarksOf(Entry entry) =>
-        entry.Header(MarksHeader).Span is [>= MarksBase and var marks] && hub.IsOwn(entry.Publisher)
+        entry.Header(MarksHeader).Span is [>= MarksBase and var marks] && client.IsOwn(entry.Publisher)
             ? (PublishMarks)(marks - MarksBase)
             : PublishMarks.None;
 
     /// <summary>Returns what the gateway's consumers will get of a message that one of its clients sends.</summary>
     public Content AsDelivered(Content sent) =>
-        Complete(sent.Exchange, sent.RoutingKey, sent.Properties, sent.Body, hub.Client.Identity);
+        Complete(sent.Exchange, sent.RoutingKey, sent.Properties, sent.Body, client.Identity);
 
     /// <summary>Other publishers choose these bytes, so only what makes valid frames is passed on.</summary>
     /// <returns>Null if the exchange or the routing key is too long for AMQP.</returns>
@@ -159,7 +163,7 @@ internal sealed class MessageMapping(Hub hub)
         }
         catch (AmqpException error)
         {
-            hub.Monitoring.OnLeftOut("AMQP", entry.Topic, entry.Position, $"properties ({error.Message})");
+            monitoring.OnLeftOut("AMQP", entry.Topic, entry.Position, $"properties ({error.Message})");
             return null;
         }
     }
@@ -172,7 +176,7 @@ internal sealed class MessageMapping(Hub hub)
             string name = WireText.FromUnicode(header.Name);
             if (name.Length > WireText.ShortLengthMax || headers.Written.Length + header.Value.Length > PropertyBytesMax - 1024)
             {
-                hub.Monitoring.OnLeftOut(
+                monitoring.OnLeftOut(
                     "AMQP", entry.Topic, entry.Position, $"header '{header.Name[..Math.Min(header.Name.Length, 64)]}'");
                 continue;
             }
@@ -195,14 +199,14 @@ internal sealed class MessageMapping(Hub hub)
         FieldTable shown = headers.Without(Content.BlindCopyHeader);
 
         // Without the option's header, one that the sender has chosen must not pass for the verified one.
-        shown = hub.Options.HasPublisherHeader ? shown.With(PublisherHeader, ValueOf(publisher)) : shown.Without(PublisherHeader);
+        shown = options.HasPublisherHeader ? shown.With(PublisherHeader, ValueOf(publisher)) : shown.Without(PublisherHeader);
         properties = shown == headers ? properties : properties.With(shown);
         return new Content(exchange, key, properties, body) { Copies = Content.CopiesIn(headers) };
     }
 
     private FieldValue ValueOf(PublicKey publisher)
     {
-        (string? name, Tuple<PublicKey, string?, FieldValue>? last) = (hub.Client.Cluster.NameOf(publisher), _lastPublisher);
+        (string? name, Tuple<PublicKey, string?, FieldValue>? last) = (client.Cluster.NameOf(publisher), _lastPublisher);
         return (last?.Item1 == publisher && last.Item2 == name
             ? last
             : _lastPublisher = new(publisher, name, FieldValue.Of(WireText.FromUnicode(name ?? publisher.ToString())))).Item3;

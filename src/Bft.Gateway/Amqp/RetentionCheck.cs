@@ -5,8 +5,10 @@ using Bft.Messaging;
 namespace Bft.Gateway.Amqp;
 
 /// <summary>Finds the virtual hosts whose topic's retention can delete messages that still wait in a queue.</summary>
-internal static class RetentionCheck
+internal sealed class RetentionCheck(BftClient client, GatewayOptions options, Monitoring monitoring)
 {
+    private string[] _logged = [];
+
     /// <summary>Returns sentences for each of them, with the command that mends it.</summary>
     public static IEnumerable<string> Risks(BftClient client, GatewayOptions options)
     {
@@ -28,5 +30,17 @@ internal static class RetentionCheck
             throw new PolicyException(
                 $"{string.Join('\n', risks)} To accept that risk, start the gateway with --allow-retention-loss.");
         }
+    }
+
+    /// <summary>Logs each risk once. It was accepted at the start, or an admin has caused it since. Hold the state's lock.</summary>
+    public void Warn()
+    {
+        string[] risks = [.. Risks(client, options)];
+        foreach (string risk in risks.Except(_logged, StringComparer.Ordinal))
+        {
+            monitoring.Log.QueuesAtRisk(risk);
+        }
+
+        _logged = risks;
     }
 }

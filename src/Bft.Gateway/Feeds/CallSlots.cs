@@ -3,7 +3,7 @@ using System.Threading.RateLimiting;
 namespace Bft.Gateway;
 
 /// <summary>Shares a part of the key's calls at the witnesses. Callers get slots in order, and give them up on demand. Thread-safe.</summary>
-internal sealed class CallSlots(int count) : IDisposable
+internal sealed class CallSlots(int count, TimeProvider time) : IDisposable
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(20);
 
@@ -57,7 +57,7 @@ internal sealed class CallSlots(int count) : IDisposable
                 return true;
             }
 
-            await (shortage > 0 ? Task.Delay(CheckInterval, over.Token) : wanted.WaitAsync(over.Token))
+            await (shortage > 0 ? Task.Delay(CheckInterval, time, over.Token) : wanted.WaitAsync(over.Token))
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 

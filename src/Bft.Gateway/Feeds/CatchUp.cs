@@ -6,41 +6,39 @@ namespace Bft.Gateway;
 /// <summary>Reads from the witnesses what a reader has missed. Callers must hold the state's lock.</summary>
 /// <remarks>It holds messages only while it has a slot, and gives that up to others if its reader is slow or has had a turn.</remarks>
 #pragma warning disable CA1001 // End disposes the token source.
-internal sealed class CatchUp
+internal sealed class CatchUp(
+    TopicSet feeds, TopicSource source, EntryDecoder decoder, StateLock stateLock, RunLifetime lifetime, Monitoring monitoring,
+    TimeProvider time, Cursor until, Action wake)
 #pragma warning restore CA1001
 {
     private const int BufferBytes = 256 * 1024;
     private const int TurnMs = 10_000;
     private const int StallMs = 500;
 
-    private readonly Hub _hub;
-    private readonly Action _wake;
     private readonly Queue<Entry> _entries = new(); // bound: twice BufferBytes
     private readonly Signal _taken = new();
-    private readonly CancellationTokenSource _over;
+    private readonly CancellationTokenSource _over = CancellationTokenSource.CreateLinkedTokenSource(lifetime.Stopping);
     private long _beganAt = long.MaxValue;
     private long _movedAt;
 
-    public CatchUp(Hub hub, Cursor from, Cursor until, Action wake)
-    {
-        (_hub, Until, _wake) = (hub, until, wake);
-        _over = CancellationTokenSource.CreateLinkedTokenSource(hub.Stopping);
-        CancellationToken token = _over.Token;
-        _ = Task.Run(() => RunAsync(from, token), CancellationToken.None);
-    }
-
-    public Cursor Until { get; }
+    public Cursor Until => until;
 
     public bool IsOver { get; private set; }
 
     /// <summary>Whether the reader has taken all that the witnesses keep before <see cref="Until"/>.</summary>
     public bool IsComplete { get; private set; }
 
+    public void Start(Cursor from)
+    {
+        CancellationToken token = _over.Token;
+        _ = Task.Run(() => RunAsync(from, token), CancellationToken.None);
+    }
+
     public Entry? TryRead()
     {
         if (_entries.TryDequeue(out Entry? entry))
         {
-            _movedAt = _hub.Time.MonotonicMs;
+            _movedAt = time.MonotonicMs;
             (_entries.Count == 0 ? _taken : null)?.Set();
         }
 
@@ -52,9 +50,9 @@ internal sealed class CatchUp
 
     private bool MayLeave()
     {
-        using (_hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
-            long now = _hub.Time.MonotonicMs;
+            long now = time.MonotonicMs;
             return _beganAt < now - TurnMs || (_entries.Count > 0 && _movedAt < now - StallMs);
         }
     }
@@ -64,7 +62,7 @@ internal sealed class CatchUp
         bool isComplete = false;
         try
         {
-            isComplete = await _hub.CatchUps.RunAsync(token => ReadAsync(from, token), MayLeave, cancellationToken);
+            isComplete = await source.CatchUpSlots.RunAsync(token => ReadAsync(from, token), MayLeave, cancellationToken);
         }
         catch (Exception error) when (error is OperationCanceledException or ObjectDisposedException)
         {
@@ -72,16 +70,16 @@ internal sealed class CatchUp
         }
         catch (BftException error)
         {
-            _hub.Monitoring.OnReadFailed(from.Topic, error.Message);
-            await _hub.Time.PauseAsync(Retries.Delay(), cancellationToken);
+            monitoring.OnReadFailed(from.Topic, error.Message);
+            await time.PauseAsync(Retries.Delay(), cancellationToken);
         }
 
-        using (_hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             _entries.Clear();
             _entries.TrimExcess();
             (IsComplete, IsOver) = (isComplete, true);
-            _wake();
+            wake();
         }
     }
 
@@ -93,13 +91,12 @@ internal sealed class CatchUp
             Until = Until,
             KnownEnd = Until,
             QueueBytesMax = 2 << 20,
-            RequireQuorum = _hub.Options.RequiresQuorum(from.Topic),
         };
-        await foreach (TopicEvent next in _hub.Client.FollowAsync(from.Topic, options, cancellationToken))
+        await foreach (TopicEvent next in source.FollowAsync(from.Topic, options, cancellationToken))
         {
             if (next.Purge is { } purge)
             {
-                _hub.Topics.OnPurged(purge);
+                feeds.Purge(purge);
             }
             else if (next.Batch is { } batch)
             {
@@ -121,7 +118,7 @@ internal sealed class CatchUp
         {
             for (int bytes = 0; next < batch.Count && bytes < BufferBytes; bytes += part[^1].Bytes)
             {
-                part.Add(Entry.Of(batch[next++], _hub.Bus, _hub.Names));
+                part.Add(decoder.Decode(batch[next++]));
             }
 
             await HandOverAsync(part, cancellationToken);
@@ -131,14 +128,14 @@ internal sealed class CatchUp
     private async Task HandOverAsync(List<Entry> entries, CancellationToken cancellationToken)
     {
         await TakenAsync(cancellationToken);
-        using (_hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             entries.ForEach(_entries.Enqueue);
-            _beganAt = Math.Min(_beganAt, _movedAt = _hub.Time.MonotonicMs);
-            _wake();
+            _beganAt = Math.Min(_beganAt, _movedAt = time.MonotonicMs);
+            wake();
         }
     }
 
     private Task TakenAsync(CancellationToken cancellationToken) =>
-        _hub.StateLock.WaitUntilAsync(_taken, () => _entries.Count == 0, cancellationToken);
+        stateLock.WaitUntilAsync(_taken, () => _entries.Count == 0, cancellationToken);
 }

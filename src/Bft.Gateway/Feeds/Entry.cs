@@ -170,6 +170,11 @@ internal sealed class Entry : IRetainedMessage
     /// <summary>Tells whether no client gets the message, because it is internal or has expired.</summary>
     public bool IsHidden(TimeProvider time) => IsInternal || (Envelope.Expires is { } end && end <= time.GetUtcNow());
 
+    /// <summary>Tells whether it is a dead letter whose job a reader's patterns do not cover, or may not.</summary>
+    public bool IsWithheldFrom(IReadOnlyList<string> read) =>
+        LetterSources.AppliesTo(Topic) && !User.Covers(read, "*")
+        && (Error is not null || LetterSources.Of(Message).Any(source => !User.Covers(read, source.Topic.Name)));
+
     /// <summary>Returns the first header's value with this name, which is empty if there is none.</summary>
     public ReadOnlyMemory<byte> Header(string name) => FindHeader(name).GetValueOrDefault();
 

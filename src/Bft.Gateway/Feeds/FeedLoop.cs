@@ -6,7 +6,9 @@ namespace Bft.Gateway;
 
 /// <summary>Reads a topic from the witnesses while it has news. Callers must hold the state's lock.</summary>
 /// <remarks>A key has few calls, so a quiet topic gives up its subscription. <see cref="TopicWatch"/> wakes it again.</remarks>
-internal sealed class FeedLoop(Hub hub, TopicFeed feed)
+internal sealed class FeedLoop(
+    TopicFeed feed, TopicSet feeds, TopicSource source, EntryDecoder decoder, BftClient client, StateLock stateLock,
+    RunLifetime lifetime, Monitoring monitoring, TimeProvider time, TimeSpan idleTime)
 {
     /// <summary>The lock is free between so many messages, because one message may go to every session.</summary>
     private const int EntriesPerLock = 32;
@@ -44,9 +46,9 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
 
     public void Wake()
     {
-        if (!IsRunning && !feed.IsBarred && !hub.Stopped.IsCancellationRequested)
+        if (!IsRunning && !feed.IsBarred && !lifetime.Stopped.IsCancellationRequested)
         {
-            (IsRunning, Running) = (true, hub.Run(RunAsync));
+            (IsRunning, Running) = (true, lifetime.Run(RunAsync));
         }
     }
 
@@ -55,11 +57,11 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
         while (true)
         {
             bool needsCheck;
-            using CancellationTokenSource attempt = CancellationTokenSource.CreateLinkedTokenSource(hub.Stopped);
-            using (hub.StateLock.Enter())
+            using CancellationTokenSource attempt = CancellationTokenSource.CreateLinkedTokenSource(lifetime.Stopped);
+            using (stateLock.Enter())
             {
                 (needsCheck, _needsCheck) = (_needsCheck, false);
-                if (!(IsRunning = (needsCheck || feed.IsLagging) && !feed.IsBarred && !hub.Stopped.IsCancellationRequested))
+                if (!(IsRunning = (needsCheck || feed.IsLagging) && !feed.IsBarred && !lifetime.Stopped.IsCancellationRequested))
                 {
                     return;
                 }
@@ -75,22 +77,22 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
             {
                 if (!attempt.IsCancellationRequested)
                 {
-                    hub.Monitoring.OnReadFailed(feed.Topic, error.Message);
+                    monitoring.OnReadFailed(feed.Topic, error.Message);
                 }
 
-                await hub.Time.PauseAsync(Retries.Delay(), attempt.Token);
+                await time.PauseAsync(Retries.Delay(), attempt.Token);
                 NeedCheck();
             }
             finally
             {
-                hub.StateLock.Locked(() => _attempt = null);
+                stateLock.Locked(() => _attempt = null);
             }
         }
     }
 
     private void NeedCheck()
     {
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             _needsCheck = true;
         }
@@ -99,24 +101,25 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
     /// <summary>Returns the topic's end, or null if the feed is there already.</summary>
     private async Task<Cursor?> FindEndAsync(CancellationToken cancellationToken)
     {
-        using RateLimitLease permit = await hub.Topics.Searches.AcquireAsync(1, cancellationToken);
-        Cursor end = await hub.Client.GetHeadAsync(feed.Topic, cancellationToken);
+        using RateLimitLease permit = await source.PermitSearchAsync(cancellationToken);
+        Cursor end = await client.GetHeadAsync(feed.Topic, cancellationToken);
         if (!feed.HasPosition && end.Positions.Count > 0)
         {
             // The feed must know each purge that is older than its first position, or it would read the topic again.
-            await hub.Directory.CheckAsync(_ => false, cancellationToken);
+            await client.Directory.CheckAsync(_ => false, cancellationToken);
+            feeds.ApplyDirectory();
         }
 
-        return hub.StateLock.Locked(() => !feed.HasPosition || feed.Head.Covers(end) ? Reach(end) : end);
+        return stateLock.Locked(() => !feed.HasPosition || feed.Head.Covers(end) ? Reach(end) : end);
     }
 
     private Cursor? Reach(Cursor end)
     {
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             _attempt!.Token.ThrowIfCancellationRequested();
             feed.MoveTo(end);
-            hub.Topics.OnReady(feed);
+            feeds.OnReady(feed);
             return null;
         }
     }
@@ -128,10 +131,10 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
             return;
         }
 
-        await hub.Topics.Slots.RunAsync(
+        await source.FeedSlots.RunAsync(
             async turn =>
             {
-                (_openedAt, _readAt, _isFollowing) = (hub.Time.MonotonicMs, 0, false);
+                (_openedAt, _readAt, _isFollowing) = (time.MonotonicMs, 0, false);
                 if (end is not null)
                 {
                     await ReadAsync(new SubscriptionOptions { Until = end, KnownEnd = end }, idle: null, turn);
@@ -139,7 +142,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
                 }
 
                 _isFollowing = true;
-                await (hub.Topics.Slots.IsShort && !feed.IsLagging ? Task.CompletedTask : FollowAsync(turn));
+                await (source.FeedSlots.IsShort && !feed.IsLagging ? Task.CompletedTask : FollowAsync(turn));
             },
             MayLeave,
             cancellationToken);
@@ -150,14 +153,14 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
     }
 
     /// <summary>A turn counts only with a batch, so that each one makes progress even on a slow line.</summary>
-    private bool MayLeave() => hub.Time.MonotonicMs is var now
+    private bool MayLeave() => time.MonotonicMs is var now
         && ((_readAt > 0 && _openedAt < now - TurnMs) || (_isFollowing && !feed.IsLagging && _readAt < now - QuietMs));
 
     private async Task FollowAsync(CancellationToken turn)
     {
         turn.ThrowIfCancellationRequested();
         using CancellationTokenSource idle = CancellationTokenSource.CreateLinkedTokenSource(turn);
-        idle.CancelAfter(StaysOpen ? Timeout.InfiniteTimeSpan : hub.Options.IdleTime);
+        idle.CancelAfter(StaysOpen ? Timeout.InfiniteTimeSpan : idleTime);
         try
         {
             await ReadAsync(new SubscriptionOptions(), StaysOpen ? null : idle, idle.Token);
@@ -170,25 +173,25 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
 
     private async Task ReadAsync(SubscriptionOptions options, CancellationTokenSource? idle, CancellationToken cancellationToken)
     {
-        Cursor start = hub.StateLock.Locked(feed.Head.Copy);
-        options = options with { StartAt = start, QueueBytesMax = 4 << 20, RequireQuorum = hub.Options.RequiresQuorum(feed.Topic) };
+        Cursor start = stateLock.Locked(feed.Head.Copy);
+        options = options with { StartAt = start, QueueBytesMax = 4 << 20 };
         Entry[] entries = new Entry[EntriesPerLock];
-        await foreach (TopicEvent next in hub.Client.FollowAsync(feed.Topic, options, cancellationToken))
+        await foreach (TopicEvent next in source.FollowAsync(feed.Topic, options, cancellationToken))
         {
             if (next.Purge is { } purge)
             {
-                hub.Topics.OnPurged(purge);
+                feeds.Purge(purge);
             }
             else if (next.Batch is { } batch)
             {
                 Add(batch, entries);
-                _readAt = hub.Time.MonotonicMs;
-                idle?.CancelAfter(hub.Options.IdleTime);
+                _readAt = time.MonotonicMs;
+                idle?.CancelAfter(idleTime);
             }
             else if (next.Gaps.Count > 0)
             {
                 Skip(next.Gaps);
-                _readAt = hub.Time.MonotonicMs;
+                _readAt = time.MonotonicMs;
             }
         }
     }
@@ -199,10 +202,10 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
         {
             for (count = 0; count < entries.Length && next < batch.Count; count++)
             {
-                entries[count] = Entry.Of(batch[next++], hub.Bus, hub.Names, hub.NextNumber());
+                entries[count] = decoder.DecodeNew(batch[next++]);
             }
 
-            using (hub.StateLock.Enter())
+            using (stateLock.Enter())
             {
                 _attempt!.Token.ThrowIfCancellationRequested();
                 feed.Add(batch, entries.AsSpan(0, count));
@@ -218,7 +221,7 @@ internal sealed class FeedLoop(Hub hub, TopicFeed feed)
             floors.Set(gap.Stream, new CursorPosition(gap.Floor));
         }
 
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             _attempt!.Token.ThrowIfCancellationRequested();
             feed.MoveTo(floors);

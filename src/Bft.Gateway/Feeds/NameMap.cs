@@ -15,6 +15,8 @@ internal sealed class NameMap(IEnumerable<Topic> topics, Topic? root)
     private readonly HashSet<string>.AlternateLookup<ReadOnlySpan<char>> _named = topics.Where(topic => !IsPattern(topic))
         .Select(topic => topic.Name).ToHashSet(StringComparer.Ordinal).GetAlternateLookup<ReadOnlySpan<char>>();
 
+    public Topic? Root => root;
+
     public static bool IsPattern(Topic topic) => topic.Name.EndsWith('*');
 
     /// <summary>Whether a message may have this name.</summary>

@@ -1,3 +1,4 @@
+using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 
@@ -8,7 +9,7 @@ namespace Bft.Gateway;
 /// A message may take all that is free. Even if nothing is, each organisation has an equal share of the limit, and each
 /// topic in which it retains something has an equal part of that. So a guest's topics divide only the guest's share.
 /// </remarks>
-internal sealed class RetainedBudget(Hub hub)
+internal sealed class RetainedBudget(BftClient client, long limit)
 {
     private const string Unknown = "?";
 
@@ -19,9 +20,8 @@ internal sealed class RetainedBudget(Hub hub)
     /// <summary>Returns by how much a message may make its topic grow.</summary>
     public long RoomFor(Entry entry)
     {
-        long limit = hub.Limits.RetainedBytes;
         long free = Math.Max(0, limit - Bytes);
-        long guaranteed = limit / Math.Max(1, hub.Client.Cluster.Directory.Organisations.Count);
+        long guaranteed = limit / Math.Max(1, client.Cluster.Directory.Organisations.Count);
         Share share = ShareOf(entry);
 
         // The parts of earlier topics were larger, so their sum needs a bound of its own.
@@ -50,7 +50,7 @@ internal sealed class RetainedBudget(Hub hub)
     {
         if (entry.RetainedShare is null)
         {
-            string name = hub.Directory.HasSeveralOrganisations ? OrganisationOf(entry.Publisher) : "";
+            string name = client.HasSeveralOrganisations ? OrganisationOf(entry.Publisher) : "";
             entry.RetainedShare = _shares.TryGetValue(name, out Share? share) ? share : _shares[name] = new Share();
         }
 
@@ -59,7 +59,7 @@ internal sealed class RetainedBudget(Hub hub)
 
     /// <summary>The clients of cluster.yaml have the empty organisation.</summary>
     private string OrganisationOf(PublicKey key) =>
-        hub.Client.Cluster.Directory.OrganisationOf(key) ?? (hub.Client.Cluster.NameOf(key) is null ? Unknown : "");
+        client.Cluster.Directory.OrganisationOf(key) ?? (client.Cluster.NameOf(key) is null ? Unknown : "");
 
     internal sealed class Share
     {

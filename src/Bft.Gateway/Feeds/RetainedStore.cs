@@ -3,11 +3,14 @@ using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
 /// <summary>The retained messages of all topics, each saved on its own. Callers must hold the state's lock.</summary>
-internal sealed class RetainedStore(Hub hub) : ISaved
+internal sealed class RetainedStore(
+    TopicSet feeds, EntryDecoder decoder, NameMap names, BftClient client, StateStore state, Limits limits, Monitoring monitoring,
+    TimeProvider time) : ISaved
 {
     public const string NoRoom = "The gateway has no room to retain the message. Delete others, or raise --limit retained-bytes.";
 
@@ -18,7 +21,7 @@ internal sealed class RetainedStore(Hub hub) : ISaved
 
     private readonly Dictionary<Topic, RetainedMessages<Entry>> _topics = []; // bound: the limit on topics
     private readonly NameTree<string> _names = new(); // bound: the budget
-    private readonly RetainedBudget _budget = new(hub);
+    private readonly RetainedBudget _budget = new(client, limits.RetainedBytes);
     private readonly Dictionary<Topic, long> _markerBytes = []; // which give way to messages; bound: the limit on topics
     private HashSet<(Topic Topic, string Name)> _changed = []; // bound: the messages between two commits
     private long _sweepAt;
@@ -26,9 +29,11 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     /// <summary>Restores the messages of the topics that are served. The others stay saved.</summary>
     public void Load()
     {
+        feeds.OnRead += OnRead;
+        feeds.OnPurged += OnPurged;
         List<(Topic Topic, string Name)> hidden = [];
-        hub.State.Load(LinksKind, (key, saved) => Restore(new Topic(key), saved));
-        hub.State.Load(Kind, (key, saved) =>
+        state.Load(LinksKind, (key, saved) => Restore(new Topic(key), saved));
+        state.Load(Kind, (key, saved) =>
         {
             Topic topic = new(key.Split('\n')[0]);
             string name = key[(topic.Name.Length + 1)..];
@@ -40,83 +45,51 @@ internal sealed class RetainedStore(Hub hub) : ISaved
                 return;
             }
 
-            if (_changed.Count == changes && hub.Names.Resolve(name)?.Topic != topic)
+            if (_changed.Count == changes && names.Resolve(name)?.Topic != topic)
             {
                 hidden.Add((topic, name));
             }
             else
             {
-                hub.State.Delete(Kind, key);
+                state.Delete(Kind, key);
             }
         });
-        foreach (IGrouping<Topic, string> names in hidden.GroupBy(one => one.Topic, one => one.Name))
+        foreach (IGrouping<Topic, string> some in hidden.GroupBy(one => one.Topic, one => one.Name))
         {
-            hub.Monitoring.Log.RetainedHidden(names.Count(), names.Key.Name, names.First());
+            monitoring.Log.RetainedHidden(some.Count(), some.Key.Name, some.First());
         }
     }
-
-    public void OnBatch(Topic topic, DeliveredBatch batch) => _topics.GetValueOrDefault(topic)?.OnBatch(batch);
 
     /// <summary>Tells whether a client's message can be retained. Ask before it is published, because it is acknowledged then.</summary>
     public bool HasRoomFor(Topic topic, in Message message)
     {
-        if (message.Payload.IsEmpty || _budget.Bytes + Entry.BytesOf(message) <= hub.Limits.RetainedBytes)
+        if (message.Payload.IsEmpty || _budget.Bytes + Entry.BytesOf(message) <= limits.RetainedBytes)
         {
             return true;
         }
 
         SweepIfDue();
-        Entry entry = Entry.Restore(topic, hub.Client.Identity, message, hub.Names);
+        Entry entry = Entry.Restore(topic, client.Identity, message, names);
         long replaced = entry.Name is null ? 0 : Find(entry.Name)?.Bytes ?? 0;
         return entry.Bytes <= replaced + _markerBytes.GetValueOrDefault(topic) + _budget.RoomFor(entry);
-    }
-
-    public void Add(in Delivery delivery, Entry entry)
-    {
-        if (_budget.Bytes + (2L * entry.Bytes) > hub.Limits.RetainedBytes)
-        {
-            SweepIfDue();
-        }
-
-        // The clients' messages in flight have all found the same room, and each is acknowledged.
-        long inFlight = hub.IsOwn(entry.Publisher) ? hub.Limits.RetainedBytes + Limits.PublishBytes - _budget.Bytes : 0;
-        RetainedMessages<Entry> messages = MessagesOf(entry.Topic);
-        messages.BytesMax = messages.NewestBytes + Math.Max(_budget.RoomFor(entry), inFlight);
-        if (!messages.Add(delivery, entry))
-        {
-            hub.Monitoring.OnDropped(entry.Topic, $"'{entry.Name}' is delivered but not retained. Raise --limit retained-bytes.");
-        }
     }
 
     /// <summary>Returns the names that match a filter. Some of them may have no message.</summary>
     public List<string> NamesOf(string filter)
     {
-        List<string> names = [];
-        _names.Find(filter, names);
-        return names;
+        List<string> found = [];
+        _names.Find(filter, found);
+        return found;
     }
 
     public Entry? Find(string name) =>
-        hub.Names.Resolve(name) is var (topic, _) && hub.Topics.Find(topic) is not { IsBarred: true }
+        names.Resolve(name) is var (topic, _) && feeds.Find(topic) is not { IsBarred: true }
             && _topics.GetValueOrDefault(topic)?.Find(name) is { IsUndecryptable: false } entry
             ? entry
             : null;
 
     public DateTimeOffset TimeFor(Topic topic, string name) =>
-        _topics.GetValueOrDefault(topic)?.TimeFor(name) ?? hub.Time.GetUtcNow();
-
-    public void Purge(Topic topic, ulong counter)
-    {
-        if (_topics.TryGetValue(topic, out RetainedMessages<Entry>? messages))
-        {
-            messages.Purge(counter);
-            if (messages.Bytes == 0)
-            {
-                _topics.Remove(topic);
-                _markerBytes.Remove(topic);
-            }
-        }
-    }
+        _topics.GetValueOrDefault(topic)?.TimeFor(name) ?? time.GetUtcNow();
 
     public void FreeExpired()
     {
@@ -134,20 +107,63 @@ internal sealed class RetainedStore(Hub hub) : ISaved
             string key = name is "" ? topic.Name : $"{topic}\n{name}";
             if (_topics.GetValueOrDefault(topic)?.Snapshot(name) is { } snapshot)
             {
-                hub.State.Put(kind, key, snapshot.Value);
+                state.Put(kind, key, snapshot.Value);
             }
             else
             {
-                hub.State.Delete(kind, key);
+                state.Delete(kind, key);
+            }
+        }
+    }
+
+    private void OnRead(TopicFeed feed, DeliveredBatch batch, Entry entry)
+    {
+        if (entry.Position.Index == batch.FirstPosition)
+        {
+            _topics.GetValueOrDefault(feed.Topic)?.OnBatch(batch);
+        }
+
+        if (entry.IsRetained)
+        {
+            Add(batch[entry.Position.Index], entry);
+        }
+    }
+
+    private void Add(in Delivery delivery, Entry entry)
+    {
+        if (_budget.Bytes + (2L * entry.Bytes) > limits.RetainedBytes)
+        {
+            SweepIfDue();
+        }
+
+        // The clients' messages in flight have all found the same room, and each is acknowledged.
+        long inFlight = client.IsOwn(entry.Publisher) ? limits.RetainedBytes + Limits.PublishBytes - _budget.Bytes : 0;
+        RetainedMessages<Entry> messages = MessagesOf(entry.Topic);
+        messages.BytesMax = messages.NewestBytes + Math.Max(_budget.RoomFor(entry), inFlight);
+        if (!messages.Add(delivery, entry))
+        {
+            monitoring.OnDropped(entry.Topic, $"'{entry.Name}' is delivered but not retained. Raise --limit retained-bytes.");
+        }
+    }
+
+    private void OnPurged(Cursor kept, ulong? newCounter)
+    {
+        if (newCounter is { } counter && _topics.TryGetValue(kept.Topic, out RetainedMessages<Entry>? messages))
+        {
+            messages.Purge(counter);
+            if (messages.Bytes == 0)
+            {
+                _topics.Remove(kept.Topic);
+                _markerBytes.Remove(kept.Topic);
             }
         }
     }
 
     private void SweepIfDue()
     {
-        if (hub.Time.MonotonicMs >= _sweepAt)
+        if (time.MonotonicMs >= _sweepAt)
         {
-            _sweepAt = hub.Time.MonotonicMs + SweepIntervalMs;
+            _sweepAt = time.MonotonicMs + SweepIntervalMs;
             FreeExpired();
         }
     }
@@ -163,7 +179,7 @@ internal sealed class RetainedStore(Hub hub) : ISaved
 
     private bool Restore(Topic topic, JsonObject saved)
     {
-        if (!hub.Topics.Keeps(topic))
+        if (!feeds.Keeps(topic))
         {
             return false;
         }
@@ -179,7 +195,7 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     {
         if (!_topics.TryGetValue(topic, out RetainedMessages<Entry>? messages))
         {
-            messages = _topics[topic] = new(0, (publisher, message) => hub.RestoreEntry(topic, publisher, message));
+            messages = _topics[topic] = new(0, (publisher, message) => decoder.Restore(topic, publisher, message));
             messages.Changed = name => OnChanged(topic, name);
             messages.Counted = Count;
         }
@@ -190,7 +206,7 @@ internal sealed class RetainedStore(Hub hub) : ISaved
     private void OnChanged(Topic topic, string name)
     {
         _changed.Add((topic, name));
-        hub.State.SaveLater(this);
+        state.SaveLater(this);
         if (name is not "")
         {
             _names[name] = _topics[topic].Contains(name) ? name : null;

@@ -10,7 +10,11 @@ internal sealed class TopicFeed : ISaved
     public static readonly ValueKind<byte[]> Kind = new("topic", StateJson.Default.ByteArray);
     public static readonly ValueKind<ulong> PurgeKind = new("purged", StateJson.Default.UInt64);
 
-    private readonly Hub _hub;
+    private readonly TopicSet _feeds;
+    private readonly BftClient _client;
+    private readonly StateStore _state;
+    private readonly StateLock _stateLock;
+    private readonly Monitoring _monitoring;
     private readonly Dictionary<FeedReader, Action> _readers = []; // bound: the connections
     private readonly TaskCompletionSource _positioned = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Signal _advanced = new();
@@ -19,15 +23,21 @@ internal sealed class TopicFeed : ISaved
     private readonly HashSet<StreamId> _gone = []; // which a slow witness may still show; bound: the streams of the last purge
     private CertifiedBatch? _published;
 
-    /// <param name="hub">The gateway.</param>
-    /// <param name="topic">The topic.</param>
-    /// <param name="start">Where reading goes on, or null for the topic's present end.</param>
-    public TopicFeed(Hub hub, Topic topic, Cursor? start)
+    /// <summary>Reading goes on at the start. Without one, it begins at the topic's present end.</summary>
+    public TopicFeed(
+        TopicSet feeds, BftClient client, StateStore state, StateLock stateLock, Monitoring monitoring, RecentMessages.Budget budget,
+        Topic topic, Cursor? start)
     {
-        (_hub, Head, Recent) = (hub, start ?? new Cursor(topic), new RecentMessages(topic, hub.RecentBudget));
+        _feeds = feeds;
+        _client = client;
+        _state = state;
+        _stateLock = stateLock;
+        _monitoring = monitoring;
+        Head = start ?? new Cursor(topic);
+        Recent = new RecentMessages(topic, budget);
         Recent.Reset(Head);
-        Loop = new FeedLoop(hub, this);
-        PurgedUpTo = hub.Directory.PurgeOf(Topic);
+        Loop = feeds.CreateLoop(this);
+        PurgedUpTo = client.PurgeOf(Topic);
         if (start is not null)
         {
             _positioned.SetResult();
@@ -92,7 +102,7 @@ internal sealed class TopicFeed : ISaved
 
     public void Unwatch(FeedReader reader) => _readers.Remove(reader);
 
-    public CatchUp CatchUp(Cursor from, Action wake) => new(_hub, from.Copy(), Head.Copy(), wake);
+    public CatchUp CatchUp(Cursor from, Action wake) => _feeds.StartCatchUp(this, from, wake);
 
     /// <summary>Notes a batch of the gateway's own, before any client is told of it.</summary>
     public void OnPublished(CertifiedBatch batch)
@@ -100,21 +110,21 @@ internal sealed class TopicFeed : ISaved
         if (!HasPassed(batch) && !(_published?.Header.Id == batch.Header.Id && _published.Sequence >= batch.Sequence))
         {
             _published = batch;
-            _hub.Topics.Lagging.Add(this);
+            _feeds.Lagging.Add(this);
             Loop.Wake();
         }
     }
 
     /// <summary>Completes when the feed has read what the gateway has published so far.</summary>
     public Task WhenCurrentAsync(CancellationToken cancellationToken) =>
-        _published is { } last ? _hub.StateLock.WaitUntilAsync(_advanced, () => HasPassed(last), cancellationToken) : Task.CompletedTask;
+        _published is { } last ? _stateLock.WaitUntilAsync(_advanced, () => HasPassed(last), cancellationToken) : Task.CompletedTask;
 
     /// <summary>Completes when the feed has read up to an end that the witnesses have shown, or cannot do so any more.</summary>
     public Task ReadUpToAsync(Cursor end, CancellationToken cancellationToken)
     {
         ulong purge = PurgedUpTo;
         Loop.Check();
-        return _hub.StateLock.WaitUntilAsync(_advanced, () => Head.Covers(end) || IsBarred || PurgedUpTo != purge, cancellationToken);
+        return _stateLock.WaitUntilAsync(_advanced, () => Head.Covers(end) || IsBarred || PurgedUpTo != purge, cancellationToken);
     }
 
     /// <summary>Takes the next messages of a batch.</summary>
@@ -128,19 +138,9 @@ internal sealed class TopicFeed : ISaved
 
         _counters[batch.Header.Id] = batch.Header.Incarnation.Counter;
         MoveBefore(entries[0]);
-        if (entries[0].Position.Index == batch.FirstPosition)
-        {
-            _hub.Retained.OnBatch(Topic, batch);
-        }
-
         foreach (Entry entry in entries)
         {
-            if (entry.IsRetained)
-            {
-                _hub.Retained.Add(batch[entry.Position.Index], entry);
-            }
-
-            _hub.OnRead(this, entry);
+            _feeds.OnRead(this, batch, entry);
             Head.Set(entry.Position.Stream, entry.After);
             Recent.Add(entry);
         }
@@ -175,8 +175,8 @@ internal sealed class TopicFeed : ISaved
         Recent.Reset(Head.Raise(end));
         if (!_positioned.TrySetResult())
         {
-            _hub.Monitoring.OnSkipped(Topic, batches);
-            _hub.OnGap(Topic);
+            _monitoring.OnSkipped(Topic, batches);
+            _feeds.OnGap(Topic);
         }
 
         OnAdvanced();
@@ -194,7 +194,7 @@ internal sealed class TopicFeed : ISaved
         Loop.Restart();
         if (isBarred)
         {
-            _hub.Topics.OnReady(this);
+            _feeds.OnReady(this);
             IsReady = HasPosition;
         }
 
@@ -215,7 +215,7 @@ internal sealed class TopicFeed : ISaved
         }
 
         _gone.UnionWith(streams);
-        if ((!isNew && !streams.Any(Head.Positions.ContainsKey)) || _hub.Topics.Find(Topic) != this)
+        if ((!isNew && !streams.Any(Head.Positions.ContainsKey)) || _feeds.Find(Topic) != this)
         {
             return;
         }
@@ -230,19 +230,18 @@ internal sealed class TopicFeed : ISaved
         if (isNew)
         {
             (PurgedUpTo, Listed) = (counter, null);
-            _hub.Retained.Purge(Topic, counter);
-            _hub.Monitoring.Log.TopicPurged(Topic.Name);
+            _monitoring.Log.TopicPurged(Topic.Name);
         }
 
         OnAdvanced();
         Recent.Purge(Head);
         Cursor kept = Now();
         _readers.Keys.ToList().ForEach(reader => reader.OnPurged(kept));
-        _hub.OnPurged(kept, isNew ? counter : null);
+        _feeds.OnPurged(kept, isNew ? counter : null);
         Loop.Restart();
         if (kept.Positions.Count == 0 && !Loop.StaysOpen && (IsBarred || (HasPosition && _readers.Count == 0)))
         {
-            _hub.Topics.Forget(this);
+            _feeds.Forget(this);
         }
     }
 
@@ -253,16 +252,16 @@ internal sealed class TopicFeed : ISaved
             return;
         }
 
-        _hub.State.Put(Kind, Topic.Name, Head.Encode());
+        _state.Put(Kind, Topic.Name, Head.Encode());
         if (PurgedUpTo > 0)
         {
-            _hub.State.Put(PurgeKind, Topic.Name, PurgedUpTo);
+            _state.Put(PurgeKind, Topic.Name, PurgedUpTo);
         }
     }
 
     /// <summary>B6: a purge from before a restore counts only if the restored directory has it.</summary>
     public bool IsPurged(ulong counter) => PurgedUpTo > 0 && counter <= PurgedUpTo
-        && (PurgedUpTo >= _hub.Client.Cluster.Committee.CounterAt(0) || counter <= _hub.Directory.PurgeOf(Topic));
+        && (PurgedUpTo >= _client.Cluster.Committee.CounterAt(0) || counter <= _client.PurgeOf(Topic));
 
     private bool IsPurged(StreamHeader stream) => IsPurged(stream.Incarnation.Counter);
 
@@ -285,10 +284,10 @@ internal sealed class TopicFeed : ISaved
         if (_published is { } last && HasPassed(last))
         {
             _published = null;
-            _hub.Topics.Lagging.Remove(this);
+            _feeds.Lagging.Remove(this);
         }
 
-        _hub.State.SaveLater(this);
+        _state.SaveLater(this);
         _advanced.Set();
         foreach (Action wake in _readers.Values)
         {

@@ -1,16 +1,18 @@
-using System.Threading.RateLimiting;
 using Bft.Client;
+using Bft.Configuration;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
 
 /// <summary>The feeds of all topics that a gateway serves. Callers must hold the state's lock, except to wait.</summary>
-internal sealed class TopicSet : IDisposable
+internal sealed class TopicSet(
+    TopicSource source, EntryDecoder decoder, NameMap names, BftClient client, StateStore state, StateLock stateLock,
+    GatewayOptions options, RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
 {
     private static readonly ValueKind<string[]> ServedKind = new("served", StateJson.Default.StringArray);
 
-    private readonly Hub _hub;
+    private readonly RecentMessages.Budget _recent = new();
     private readonly Dictionary<Topic, TopicFeed> _feeds = []; // bound: twice the limit on topics
     private readonly Dictionary<string, int> _feedsByPrefix = new(StringComparer.Ordinal); // bound: the patterns
     private readonly HashSet<TopicFeed> _starting = []; // bound: the feeds
@@ -22,17 +24,23 @@ internal sealed class TopicSet : IDisposable
     /// <summary>The patterns of all earlier runs. A run without one of them must not make the next run skip its news.</summary>
     private string[] _served = [];
 
-    public TopicSet(Hub hub)
-    {
-        _hub = hub;
-        Slots = new CallSlots(hub.CallsForTopics);
-        Searches = new(new() { PermitLimit = Math.Max(1, hub.CallsForTopics / 4), QueueLimit = int.MaxValue }); // bound: feeds and users
-        IsListed = !hub.Options.Patterns.Any();
-    }
+    /// <summary>The settings whose rights and purges the feeds reflect.</summary>
+    private ClusterFile? _applied;
 
-    public CallSlots Slots { get; }
+    /// <summary>Is shown each new message once, under the lock, before its feed moves past it. Its batch must not be kept.</summary>
+    public Action<TopicFeed, DeliveredBatch, Entry> OnRead { get; set; } = (_, _, _) => { };
 
-    public ConcurrencyLimiter Searches { get; }
+    /// <summary>Is called under the lock when retention has deleted messages that a feed had not read.</summary>
+    public Action<Topic> OnGap { get; set; } = _ => { };
+
+    /// <summary>Is called under the lock with the streams that a purge has left of a topic, and its counter if that is new.</summary>
+    public Action<Cursor, ulong?> OnPurged { get; set; } = (_, _) => { };
+
+    /// <summary>Is called under the lock when cluster.yaml or the directory may have changed which topics the key can read.</summary>
+    public Action OnRightsChanged { get; set; } = () => { };
+
+    /// <summary>Whether f + 1 witnesses refuse the gateway's key. A removed key cannot read its own removal.</summary>
+    public bool IsKeyRefused { get; private set; }
 
     public IReadOnlyCollection<TopicFeed> Feeds => _feeds.Values;
 
@@ -43,7 +51,7 @@ internal sealed class TopicSet : IDisposable
     public IReadOnlyCollection<TopicFeed> Starting => _starting;
 
     /// <summary>Whether the witnesses have named the topics that match the patterns.</summary>
-    public bool IsListed { get; private set; }
+    public bool IsListed { get; private set; } = !options.Patterns.Any();
 
     public bool IsReady => IsListed && _starting.Count == 0;
 
@@ -57,18 +65,71 @@ internal sealed class TopicSet : IDisposable
     public HashSet<Topic> Unloaded { get; } = [];
 
     public bool MayRead(Topic topic) =>
-        _hub.Names.Serves(topic) && !Unloaded.Contains(topic) && !_hub.Directory.IsRefused && !_hub.IsOwn(topic)
-        && _hub.Client.Cluster.MayRead(topic, _hub.Client.Identity);
+        names.Serves(topic) && !Unloaded.Contains(topic) && !IsKeyRefused && !client.IsOwn(topic)
+        && client.Cluster.MayRead(topic, client.Identity);
 
     /// <summary>
     /// With a directory, rights come and go, so a topic's state is loaded even while the key may not read it.
     /// </summary>
-    public bool Keeps(Topic topic) => _hub.Directory.IsUsed ? _hub.Names.Serves(topic) : MayRead(topic);
+    public bool Keeps(Topic topic) => client.UsesDirectory ? names.Serves(topic) : MayRead(topic);
+
+    /// <summary>Tells whether a topic is purged and out of use. It may have fallen under a wider entry.</summary>
+    public bool IsRemoved(Topic topic) =>
+        client.Cluster.Directory.IsDeleted(topic) && !IsKeyRefused && (!MayRead(topic) || Find(topic) is null);
+
+    /// <summary>The caller need not hold the lock. <see cref="ApplyDirectory"/> must follow.</summary>
+    public void SetKeyRefused(bool isRefused)
+    {
+        using (stateLock.Enter())
+        {
+            if (isRefused != IsKeyRefused)
+            {
+                IsKeyRefused = isRefused;
+                _applied = null;
+            }
+        }
+    }
+
+    /// <summary>Applies what the client has learned of the directory since the last call. The caller need not hold the lock.</summary>
+    public void ApplyDirectory()
+    {
+        if (!client.UsesDirectory)
+        {
+            return;
+        }
+
+        using (stateLock.Enter())
+        {
+            ClusterFile? before = _applied;
+            _applied = client.Cluster;
+            if (before == _applied)
+            {
+                return;
+            }
+
+            if (before is not null && before.Directory.Digest != _applied.Directory.Digest)
+            {
+                monitoring.Log.DirectoryChanged();
+            }
+
+            foreach (TopicFeed feed in Feeds.ToArray())
+            {
+                feed.SetBarred(!MayRead(feed.Topic));
+                feed.Purge(client.PurgeOf(feed.Topic), []);
+                if (feed is { IsBarred: true, PurgedUpTo: > 0, Head.Positions.Count: 0, Loop.StaysOpen: false })
+                {
+                    Forget(feed);
+                }
+            }
+
+            OnRightsChanged();
+        }
+    }
 
     /// <summary>Takes a subscription's news of a purge. The caller need not hold the lock.</summary>
-    public void OnPurged(TopicPurged purge)
+    public void Purge(TopicPurged purge)
     {
-        using (_hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             Find(purge.Topic)?.Purge(purge.Counter, purge.Streams);
         }
@@ -76,14 +137,14 @@ internal sealed class TopicSet : IDisposable
 
     public void Load()
     {
-        _hub.State.Load(ServedKind, (_, saved) => (_served, _known) = (saved, new(saved.Select(name => new Topic(name)), null)));
-        _hub.State.Load(TopicFeed.Kind, (_, saved) => Restore(Cursors.Parse(saved)));
+        state.Load(ServedKind, (_, saved) => (_served, _known) = (saved, new(saved.Select(name => new Topic(name)), null)));
+        state.Load(TopicFeed.Kind, (_, saved) => Restore(Cursors.Parse(saved)));
         _feeds.Values.ToList().ForEach(feed => feed.PurgedUpTo = 0);
-        _hub.State.Load(TopicFeed.PurgeKind, (name, counter) => Find(new Topic(name))?.PurgedUpTo = counter);
-        foreach (Topic topic in _hub.Options.NamedTopics.Where(Keeps))
+        state.Load(TopicFeed.PurgeKind, (name, counter) => Find(new Topic(name))?.PurgedUpTo = counter);
+        foreach (Topic topic in options.NamedTopics.Where(Keeps))
         {
             // All messages of a topic that is added later are news.
-            Cursor? start = _hub.Client.Cluster.HasPolicyFor(topic) ? null : new Cursor(topic);
+            Cursor? start = client.Cluster.HasPolicyFor(topic) ? null : new Cursor(topic);
             (_feeds.GetValueOrDefault(topic) ?? Add(topic, start, isReady: false)).Loop.StaysOpen = true;
         }
     }
@@ -93,7 +154,7 @@ internal sealed class TopicSet : IDisposable
     /// <summary>Opens the named topics that the key has come to be allowed to read.</summary>
     public void OpenNamed()
     {
-        foreach (Topic topic in _hub.Options.NamedTopics.Where(MayRead))
+        foreach (Topic topic in options.NamedTopics.Where(MayRead))
         {
             FeedLoop loop = (Find(topic) ?? Add(topic, start: null, isReady: false)).Loop;
             if (!loop.StaysOpen)
@@ -118,7 +179,7 @@ internal sealed class TopicSet : IDisposable
 
         if (!HasRoomFor(topic))
         {
-            _hub.Directory.Apply(); // A topic may have been removed a moment ago.
+            ApplyDirectory(); // A topic may have been removed a moment ago.
         }
 
         if (!HasRoomFor(topic))
@@ -127,7 +188,7 @@ internal sealed class TopicSet : IDisposable
                 $"The gateway serves {_feeds.Count} topics, and has no room for '{topic}'. Raise --limit topics.");
         }
 
-        feed = Add(topic, _known.Serves(topic) && !_hub.Options.NamedTopics.Contains(topic) ? new Cursor(topic) : null, isReady: IsListed);
+        feed = Add(topic, _known.Serves(topic) && !options.NamedTopics.Contains(topic) ? new Cursor(topic) : null, isReady: IsListed);
         if (!feed.IsReady)
         {
             feed.Loop.Check();
@@ -145,17 +206,17 @@ internal sealed class TopicSet : IDisposable
             Count(feed.Topic, -1);
         }
 
-        _hub.State.CancelSave(feed);
-        _hub.State.Delete(TopicFeed.Kind, feed.Topic.Name);
+        state.CancelSave(feed);
+        state.Delete(TopicFeed.Kind, feed.Topic.Name);
         if (feed.PurgedUpTo > 0)
         {
-            _hub.State.Delete(TopicFeed.PurgeKind, feed.Topic.Name);
+            state.Delete(TopicFeed.PurgeKind, feed.Topic.Name);
         }
     }
 
     public void OnListed()
     {
-        (IsListed, _known) = (true, _hub.Names);
+        (IsListed, _known) = (true, names);
         OnChanged();
     }
 
@@ -169,7 +230,7 @@ internal sealed class TopicSet : IDisposable
     }
 
     public Task WaitUntilAsync(Func<bool> isMet, CancellationToken cancellationToken) =>
-        _hub.StateLock.WaitUntilAsync(_changed, isMet, cancellationToken);
+        stateLock.WaitUntilAsync(_changed, isMet, cancellationToken);
 
     /// <summary>Tells whether new subscribers of these topics and patterns would get only new messages.</summary>
     public bool AreReady(IReadOnlyList<string> topics) =>
@@ -177,25 +238,30 @@ internal sealed class TopicSet : IDisposable
 
     /// <summary>Completes when the feeds of these topics and patterns have read what the gateway has published so far.</summary>
     public Task WhenCurrentAsync(IReadOnlyList<string> topics, CancellationToken cancellationToken) =>
-        _hub.StateLock.Locked(() => Task.WhenAll(
+        stateLock.Locked(() => Task.WhenAll(
         [.. Lagging.Where(feed => User.Covers(topics, feed.Topic.Name)).Select(feed => feed.WhenCurrentAsync(cancellationToken))]));
 
     public Task WhenStoppedAsync() =>
-        _hub.StateLock.Locked(() => Task.WhenAll([.. _feeds.Values.Select(feed => feed.Loop.Running)]));
+        stateLock.Locked(() => Task.WhenAll([.. _feeds.Values.Select(feed => feed.Loop.Running)]));
 
-    public void Dispose()
+    public FeedLoop CreateLoop(TopicFeed feed) =>
+        new(feed, this, source, decoder, client, stateLock, lifetime, monitoring, time, options.IdleTime);
+
+    /// <summary>Begins to read from the witnesses what lies between a reader and its feed.</summary>
+    public CatchUp StartCatchUp(TopicFeed feed, Cursor position, Action wake)
     {
-        Slots.Dispose();
-        Searches.Dispose();
+        CatchUp catchUp = new(this, source, decoder, stateLock, lifetime, monitoring, time, feed.Head.Copy(), wake);
+        catchUp.Start(position.Copy());
+        return catchUp;
     }
 
     private void OnChanged()
     {
         if (IsReady)
         {
-            _served = [.. _served.Union(_hub.Options.Patterns.Select(pattern => pattern.Name), StringComparer.Ordinal)];
-            _hub.State.Put(ServedKind, "", _served);
-            Saved = _hub.State.SaveAsync();
+            _served = [.. _served.Union(options.Patterns.Select(pattern => pattern.Name), StringComparer.Ordinal)];
+            state.Put(ServedKind, "", _served);
+            Saved = state.SaveAsync();
         }
 
         _changed.Set();
@@ -205,7 +271,7 @@ internal sealed class TopicSet : IDisposable
 
     private bool IsLoaded(Topic topic)
     {
-        if (_hub.Names.Serves(topic) && !Keeps(topic))
+        if (names.Serves(topic) && !Keeps(topic))
         {
             Unloaded.Add(topic);
         }
@@ -214,13 +280,13 @@ internal sealed class TopicSet : IDisposable
     }
 
     /// <summary>A pattern may take all that is free, and has its equal share even if a guest elsewhere has taken all.</summary>
-    private bool HasRoomFor(Topic topic) => _feeds.Count < _hub.Limits.Topics
-        || (_hub.Directory.HasSeveralOrganisations && _hub.Names.PrefixOf(topic) is { } prefix
-            && _feedsByPrefix.GetValueOrDefault(prefix) < _hub.Limits.Topics / _hub.Options.Patterns.Count());
+    private bool HasRoomFor(Topic topic) => _feeds.Count < options.Limits.Topics
+        || (client.HasSeveralOrganisations && names.PrefixOf(topic) is { } prefix
+            && _feedsByPrefix.GetValueOrDefault(prefix) < options.Limits.Topics / options.Patterns.Count());
 
     private void Count(Topic topic, int change)
     {
-        if (_hub.Names.PrefixOf(topic) is { } prefix)
+        if (names.PrefixOf(topic) is { } prefix)
         {
             _feedsByPrefix[prefix] = _feedsByPrefix.GetValueOrDefault(prefix) + change;
         }
@@ -229,7 +295,7 @@ internal sealed class TopicSet : IDisposable
     private TopicFeed Add(Topic topic, Cursor? start, bool isReady)
     {
         Count(topic, 1);
-        TopicFeed feed = _feeds[topic] = new TopicFeed(_hub, topic, start) { IsReady = isReady };
+        TopicFeed feed = _feeds[topic] = new(this, client, state, stateLock, monitoring, _recent, topic, start) { IsReady = isReady };
         _ = isReady || _starting.Add(feed);
         return feed;
     }

@@ -8,7 +8,9 @@ namespace Bft.Gateway;
 /// The list only says where to look. Messages are read and verified as always. Between two whole lists, the gateway asks
 /// only for the topics with recent messages, so that idle topics cost next to nothing.
 /// </remarks>
-internal sealed class TopicWatch(Hub hub)
+internal sealed class TopicWatch(
+    BftClient client, TopicSet feeds, TopicSource source, PollPause pause, StateLock stateLock, GatewayOptions options,
+    RunLifetime lifetime, Monitoring monitoring, TimeProvider time) : IRunLoop
 {
     private const int ReminderMs = 10 * 60 * 1000;
 
@@ -32,17 +34,17 @@ internal sealed class TopicWatch(Hub hub)
 
     public async Task RunAsync()
     {
-        if (!hub.Options.Patterns.Any() && hub.Options.NamedTopics.Count() <= hub.CallsForTopics)
+        if (!options.Patterns.Any() && options.NamedTopics.Count() <= source.CallsForTopics)
         {
             return; // No subscription is ever closed.
         }
 
-        string prefix = hub.Options.AllTopics.Select(topic => topic.Name.TrimEnd('*'))
+        string prefix = options.AllTopics.Select(topic => topic.Name.TrimEnd('*'))
             .Aggregate((common, name) => common[..common.AsSpan().CommonPrefixLength(name)]);
         prefix = prefix is [.., var last] && char.IsHighSurrogate(last) ? prefix[..^1] : prefix;
-        for (string? failure = null; !hub.Stopping.IsCancellationRequested;)
+        for (string? failure = null; !lifetime.Stopping.IsCancellationRequested;)
         {
-            long began = hub.Time.GetTimestamp();
+            long began = time.GetTimestamp();
             try
             {
                 await ListAsync(prefix);
@@ -50,7 +52,7 @@ internal sealed class TopicWatch(Hub hub)
             }
             catch (BftException error) when (failure != error.Message)
             {
-                hub.Monitoring.OnListFailed(failure = error.Message);
+                monitoring.OnListFailed(failure = error.Message);
             }
             catch (Exception error) when (error is BftException or OperationCanceledException)
             {
@@ -58,8 +60,8 @@ internal sealed class TopicWatch(Hub hub)
             }
 
             // A long list is asked for less often, so that the witnesses spend little of their time on it.
-            double pauseMs = Math.Clamp(3 * hub.Time.GetElapsedTime(began).TotalMilliseconds, Interval.TotalMilliseconds, 5000);
-            await hub.PauseBetweenPollsAsync(TimeSpan.FromMilliseconds(pauseMs));
+            double pauseMs = Math.Clamp(3 * time.GetElapsedTime(began).TotalMilliseconds, Interval.TotalMilliseconds, 5000);
+            await pause.WaitAsync(TimeSpan.FromMilliseconds(pauseMs));
         }
     }
 
@@ -69,8 +71,8 @@ internal sealed class TopicWatch(Hub hub)
 
     private async Task ListAsync(string prefix)
     {
-        long began = hub.Time.GetTimestamp();
-        bool isWhole = _wholeListAt is not { } last || hub.Time.GetElapsedTime(last) >= _listed.Count * PausePerTopic;
+        long began = time.GetTimestamp();
+        bool isWhole = _wholeListAt is not { } last || time.GetElapsedTime(last) >= _listed.Count * PausePerTopic;
         if (isWhole)
         {
             _listed.Clear();
@@ -81,9 +83,9 @@ internal sealed class TopicWatch(Hub hub)
         do
         {
             TopicPage page = await (isWhole
-                ? hub.Client.GetTopicsAsync(prefix, after, BftClient.TopicsPerPageMax, hub.Stopping)
-                : hub.Client.GetRecentTopicsAsync(prefix, after, hub.Time.GetElapsedTime(_listedAt) + Overlap, hub.Stopping));
-            using (hub.StateLock.Enter())
+                ? client.GetTopicsAsync(prefix, after, BftClient.TopicsPerPageMax, lifetime.Stopping)
+                : client.GetRecentTopicsAsync(prefix, after, time.GetElapsedTime(_listedAt) + Overlap, lifetime.Stopping));
+            using (stateLock.Enter())
             {
                 page.Topics.ToList().ForEach(OnListed);
             }
@@ -94,11 +96,11 @@ internal sealed class TopicWatch(Hub hub)
 
         _listedAt = began;
         _wholeListAt ??= began;
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
-            if (!hub.Topics.IsListed)
+            if (!feeds.IsListed)
             {
-                hub.Topics.OnListed();
+                feeds.OnListed();
             }
 
             Sweep();
@@ -109,7 +111,7 @@ internal sealed class TopicWatch(Hub hub)
     {
         try
         {
-            if (hub.Topics.Open(topic.Topic) is not { } feed)
+            if (feeds.Open(topic.Topic) is not { } feed)
             {
                 return;
             }
@@ -123,10 +125,10 @@ internal sealed class TopicWatch(Hub hub)
         }
         catch (TooManyTopicsException)
         {
-            if (hub.Time.MonotonicMs >= _remindAt)
+            if (time.MonotonicMs >= _remindAt)
             {
-                _remindAt = hub.Time.MonotonicMs + ReminderMs;
-                hub.Monitoring.Log.TooManyTopics(topic.Topic.Name);
+                _remindAt = time.MonotonicMs + ReminderMs;
+                monitoring.Log.TooManyTopics(topic.Topic.Name);
             }
         }
     }
@@ -134,10 +136,10 @@ internal sealed class TopicWatch(Hub hub)
     /// <summary>Checks the topics in turn, in case that a faulty witness has hidden a change, and forgets the unused ones.</summary>
     private void Sweep()
     {
-        TopicFeed[] feeds = [.. hub.Topics.Feeds];
-        _unusedSince.Keys.Where(topic => hub.Topics.Find(topic) is null).ToList().ForEach(topic => _unusedSince.Remove(topic));
-        feeds.ElementAtOrDefault(_rounds = (_rounds + 1) % Math.Max(feeds.Length, 120))?.Loop.Check();
-        foreach (TopicFeed feed in feeds)
+        TopicFeed[] all = [.. feeds.Feeds];
+        _unusedSince.Keys.Where(topic => feeds.Find(topic) is null).ToList().ForEach(topic => _unusedSince.Remove(topic));
+        all.ElementAtOrDefault(_rounds = (_rounds + 1) % Math.Max(all.Length, 120))?.Loop.Check();
+        foreach (TopicFeed feed in all)
         {
             if (feed.PurgedUpTo > 0 && !_listed.Contains(feed.Topic))
             {
@@ -148,11 +150,11 @@ internal sealed class TopicWatch(Hub hub)
             {
                 _unusedSince.Remove(feed.Topic);
             }
-            else if (!_unusedSince.TryAdd(feed.Topic, hub.Time.MonotonicMs)
-                && hub.Time.MonotonicMs - _unusedSince[feed.Topic] > hub.Options.IdleTime.TotalMilliseconds)
+            else if (!_unusedSince.TryAdd(feed.Topic, time.MonotonicMs)
+                && time.MonotonicMs - _unusedSince[feed.Topic] > options.IdleTime.TotalMilliseconds)
             {
                 _unusedSince.Remove(feed.Topic);
-                hub.Topics.Forget(feed);
+                feeds.Forget(feed);
             }
         }
     }

@@ -6,37 +6,37 @@ namespace Bft.Gateway;
 /// <summary>G11: the messages that the gateway could not pass on, and so is not done with. Callers must hold the lock.</summary>
 /// <remarks>
 /// Any publisher can send such a message, so the later ones do not wait for it. Its position is saved with its recipient,
-/// which is a virtual host or an MQTT queue, and counts as needed (U2). Each start offers it to that recipient again,
+/// whose name must be unique among all protocols, and counts as needed (U2). Each start offers it to that recipient again,
 /// because the gateway may then have the key or a higher limit.
 /// </remarks>
-internal sealed class UndeliveredMessages(Hub hub)
+internal sealed class UndeliveredMessages(
+    TopicSet feeds, TopicSource source, TopicHolds holds, EntryDecoder decoder, StateStore state, StateLock stateLock,
+    GatewayOptions options, Monitoring monitoring, TimeProvider time)
 {
-    /// <summary>A topic has one virtual host. The name of an MQTT queue has a slash.</summary>
-    public const string VirtualHost = "amqp";
-
     private const int MessagesPerFetch = 32;
 
-    private readonly UndeliveredList _list = new(hub.State);
+    private readonly UndeliveredList _list = new(state);
 
     public IReadOnlyCollection<Topic> Topics => _list.Topics;
 
     public void Load()
     {
         _list.Load();
-        if (hub.Options.DiscardsUndelivered)
+        if (options.DiscardsUndelivered)
         {
             _list.Clear();
         }
 
-        hub.OnPurged += _list.OnPurged;
-        hub.Monitoring.Gauge(
+        feeds.OnPurged += _list.OnPurged;
+        holds.OnAsked += needs => needs.NeedsAll |= !_list.TryAddNeeds(needs);
+        monitoring.Gauge(
             "bft_gateway_undelivered_messages", () => _list.Count, "Messages that are kept because they could not be passed on.");
     }
 
     /// <summary>Notes that a recipient has not got a message. One that has expired is not kept.</summary>
     public void Keep(string recipient, Entry entry, string reason)
     {
-        if (entry.Envelope.Expires <= hub.Time.GetUtcNow())
+        if (entry.Envelope.Expires <= time.GetUtcNow())
         {
             return;
         }
@@ -49,18 +49,18 @@ internal sealed class UndeliveredMessages(Hub hub)
 
         if (isKept)
         {
-            hub.Monitoring.OnUndelivered(entry.Topic, entry.Position, recipient, reason);
+            monitoring.OnUndelivered(entry.Topic, entry.Position, recipient, reason);
         }
         else
         {
-            hub.Monitoring.OnDropped(entry.Topic, $"{recipient} will not get {entry.Position} ({reason}).");
+            monitoring.OnDropped(entry.Topic, $"{recipient} will not get {entry.Position} ({reason}).");
         }
     }
 
     /// <summary>Returns false if the message will not be offered again.</summary>
     public bool Keep(string recipient, Topic topic, MessagePosition position, ulong counter)
     {
-        if (hub.Options.DiscardsUndelivered)
+        if (options.DiscardsUndelivered)
         {
             return false;
         }
@@ -69,7 +69,7 @@ internal sealed class UndeliveredMessages(Hub hub)
         bool isListed = _list.TryAdd(recipient, topic, position, counter);
         if (!isListed && !hadOverflown)
         {
-            hub.Monitoring.Log.TooManyUndelivered(topic.Name);
+            monitoring.Log.TooManyUndelivered(topic.Name);
         }
 
         return isListed;
@@ -87,9 +87,6 @@ internal sealed class UndeliveredMessages(Hub hub)
         }
     }
 
-    /// <inheritdoc cref="UndeliveredList.TryAddNeeds"/>
-    public bool TryAddNeeds(TopicNeeds needs) => _list.TryAddNeeds(needs);
-
     /// <summary>Reads a topic's messages again, in each publisher's order. The caller must not hold the lock.</summary>
     /// <param name="topic">The topic.</param>
     /// <param name="isOwn">Chooses the recipients.</param>
@@ -97,8 +94,8 @@ internal sealed class UndeliveredMessages(Hub hub)
     /// <param name="cancellationToken">Leaves the rest to the next run.</param>
     public async Task RetryAsync(Topic topic, Predicate<string> isOwn, Action<string, Entry> offer, CancellationToken cancellationToken)
     {
-        await hub.Topics.WaitUntilAsync(() => hub.Topics.AreReady([topic.Name]), cancellationToken);
-        ILookup<MessagePosition, string> recipients = hub.StateLock.Locked(
+        await feeds.WaitUntilAsync(() => feeds.AreReady([topic.Name]), cancellationToken);
+        ILookup<MessagePosition, string> recipients = stateLock.Locked(
             () => _list.InOrder(topic).Where(one => isOwn(one.Recipient)).ToLookup(one => one.Position, one => one.Recipient));
         foreach (MessagePosition[] some in recipients.Select(same => same.Key).Chunk(MessagesPerFetch))
         {
@@ -109,7 +106,7 @@ internal sealed class UndeliveredMessages(Hub hub)
 
             foreach (MessagePosition position in some)
             {
-                using (hub.StateLock.Enter())
+                using (stateLock.Enter())
                 {
                     // One that is not found is deleted, because its topic does not wait for the gateway.
                     foreach (string recipient in recipients[position])
@@ -128,19 +125,17 @@ internal sealed class UndeliveredMessages(Hub hub)
     private async Task<Dictionary<MessagePosition, Entry>?> FetchAsync(
         Topic topic, MessagePosition[] positions, CancellationToken cancellationToken)
     {
-        if (hub.StateLock.Locked(() => hub.Topics.Find(topic) is { IsBarred: false } feed ? feed.Head.Copy() : null) is not { } read)
+        if (stateLock.Locked(() => feeds.Find(topic) is { IsBarred: false } feed ? feed.Head.Copy() : null) is not { } read)
         {
             return null;
         }
 
         Dictionary<MessagePosition, Entry> found = [];
-        await Retries.RunAsync(
-            token => hub.CatchUps.RunAsync(slot => hub.Holds.Of(topic).FetchAsync(read, positions, OnFound, slot), () => false, token),
-            error => hub.Monitoring.OnReadFailed(topic, error.Message),
-            hub.Time,
+        await source.RetryFor(topic).RunAsync(
+            token => source.CatchUpSlots.RunAsync(slot => holds.Of(topic).FetchAsync(read, positions, OnFound, slot), () => false, token),
             cancellationToken);
         return found;
 
-        void OnFound(Delivery delivery) => found[delivery.MessagePosition] = Entry.Of(delivery, hub.Bus, hub.Names);
+        void OnFound(Delivery delivery) => found[delivery.MessagePosition] = decoder.Decode(delivery);
     }
 }

@@ -4,19 +4,36 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
 using Bft.Client;
-using Bft.Gateway.Amqp;
 using Bft.Gateway.Migrations;
 using Bft.Messaging;
 using Bft.ServiceDefaults;
 using Bft.Storage;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Bft.Gateway;
 
 /// <summary>Runs a gateway's process. It begins a new run after a restore, and as a standby whenever it takes over.</summary>
-internal static class GatewayHost
+internal sealed class GatewayHost
 {
     private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(2);
+
+    private readonly MessageBus _bus;
+    private readonly GatewayOptions _options;
+    private readonly Monitoring _monitoring;
+    private readonly Access _access;
+    private readonly long _place;
+    private volatile GatewayRun? _run;
+    private LastRun? _lastRun;
+
+    private GatewayHost(MessageBus bus, GatewayOptions options, Monitoring monitoring, long place)
+    {
+        _bus = bus;
+        _options = options;
+        _monitoring = monitoring;
+        _access = new Access(options, monitoring.Log);
+        _place = place;
+    }
 
     /// <summary>Runs until the token is cancelled.</summary>
     /// <exception cref="GatewayReplacedException">A newer process has taken over.</exception>
@@ -32,7 +49,11 @@ internal static class GatewayHost
             return;
         }
 
-        RetentionCheck.Require(client, options);
+        foreach (ProtocolEntry protocol in Protocols.Of(options))
+        {
+            protocol.CheckSettings(client, options);
+        }
+
         string folder = client.Cluster.FolderOf(client.Identity, key => Path.Combine(
             client.DataDirectory!, "gateway", $"{client.Cluster.Committee.Cluster.ToString()[..16]}-{key.ToString()[..16]}"));
         FileDisk.At(folder);
@@ -50,51 +71,18 @@ internal static class GatewayHost
         long place = BinaryPrimitives.ReadInt64LittleEndian(SHA256.HashData(Encoding.UTF8.GetBytes(directory.Identity))) & long.MaxValue;
         await using MessageBus bus = client.CreateBus(
             new BusOptions { OnNotice = monitoring.OnNotice, Publishing = ReceiptRule.ForUsers(PublisherOptions.Default) });
-        await RunAllAsync(new GatewayProcess(bus, options, monitoring, place), folder, cancellationToken);
+        await new GatewayHost(bus, options, monitoring, place).RunAllAsync(folder, cancellationToken);
         monitoring.ReportOmitted();
         monitoring.Log.Stopped();
-    }
-
-    public static GatewayException CannotListen(Exception error, string option) =>
-        new($"{error.Message.TrimEnd('.')}. Choose another address with {option}.", error);
-
-    private static async Task RunAllAsync(GatewayProcess process, string folder, CancellationToken cancellationToken)
-    {
-        GatewayOptions options = process.Options;
-        Monitoring monitoring = process.Monitoring;
-        GatewayRun run = new(process);
-        monitoring.Meter.CreateObservableGauge(
-            "bft_gateway_active", () => run.IsActive ? 1 : 0, description: "1 while this process serves, and 0 while it is a standby.");
-        using TelemetryExport? telemetry = TelemetryExport.Start(
-            "bft-gateway", null, monitoring.Meter, options.Metrics is not null, options.Collector, monitoring.Log.TelemetryFailed);
-        await using WebApplication? metrics = await MetricsServer.StartAsync(options.Metrics, telemetry, () => run.Probe());
-        await StateFileMove.RunAsync(process, folder, cancellationToken);
-        while (!cancellationToken.IsCancellationRequested)
-        {
-            try
-            {
-                await run.RunAsync(cancellationToken);
-                return;
-            }
-            catch (RunEndedException ended) when (options.IsStandby || ended.IsRestore)
-            {
-                monitoring.Log.SteppedDown(ended.Message);
-                monitoring.OnRunEnded();
-                run = new GatewayRun(process);
-            }
-            catch (RunEndedException)
-            {
-                throw new GatewayReplacedException();
-            }
-        }
     }
 
     /// <summary>Answers the health checks if the wait is long, so that a supervisor does not take it for a hang.</summary>
     private static async Task<bool> LearnNameAsync(
         BftClient client, GatewayOptions options, Monitoring monitoring, CancellationToken cancellationToken)
     {
-        Task<bool> learning = DirectoryWatch.LearnNameAsync(client, monitoring.Log, cancellationToken);
-        await ((Task)learning).WaitAsync(QuietWait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Task<bool> learning = DirectoryWatch.LearnNameAsync(client, monitoring.Log, options.Time, cancellationToken);
+        await ((Task)learning).WaitAsync(QuietWait, options.Time, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         using TelemetryExport? telemetry = learning.IsCompleted || options.Metrics is null
             ? null
             : TelemetryExport.Start("bft-gateway", null, monitoring.Meter, isScraped: true, null);
@@ -108,7 +96,7 @@ internal static class GatewayHost
     private static void RequireFreeAddresses(GatewayOptions options)
     {
         (string Option, IPEndPoint? Address)[] all =
-            [("--amqp", options.Amqp), ("--mqtt", options.Mqtt), ("--http", options.Http), ("--metrics", options.Metrics)];
+            [.. Protocols.Of(options).Select(protocol => (protocol.Option, protocol.Address)).Reverse(), ("--metrics", options.Metrics)];
         List<Socket> bound = [];
         try
         {
@@ -132,7 +120,71 @@ internal static class GatewayHost
             {
                 throw option == "--metrics"
                     ? new MetricsAddressException(address, error.GetBaseException())
-                    : CannotListen(error, option);
+                    : GatewayException.CannotListen(error, option);
+            }
+        }
+    }
+
+    private async Task RunAllAsync(string folder, CancellationToken cancellationToken)
+    {
+        _monitoring.Meter.CreateObservableGauge(
+            "bft_gateway_active", () => _run?.IsActive == true ? 1 : 0,
+            description: "1 while this process serves, and 0 while it is a standby.");
+        using TelemetryExport? telemetry = TelemetryExport.Start(
+            "bft-gateway", null, _monitoring.Meter, _options.Metrics is not null, _options.Collector, _monitoring.Log.TelemetryFailed);
+        await using WebApplication? metrics = await MetricsServer.StartAsync(_options.Metrics, telemetry, Probe);
+        await StateFileMove.RunAsync(_bus, _options, _monitoring, _place, folder, cancellationToken);
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            IOwnTopic ownTopic = OpenOwnTopic();
+            try
+            {
+                await RunOnceAsync(ownTopic, cancellationToken);
+                return;
+            }
+            catch (RunEndedException ended) when (_options.IsStandby || ended.IsRestore)
+            {
+                _lastRun = ownTopic.LeaveToNextRun();
+                _monitoring.Log.SteppedDown(ended.Message);
+                _monitoring.OnRunEnded();
+                _run = null;
+            }
+            catch (RunEndedException)
+            {
+                throw new GatewayReplacedException();
+            }
+        }
+    }
+
+    private Probe Probe() => _run?.Probe() ?? new(true, false, _options.IsStandby ? "standby" : "restoring its state");
+
+    private IOwnTopic OpenOwnTopic() => _options.IsOnlyPublic
+        ? new NoOwnTopic(_monitoring.Log)
+        : new StateTopic(_bus.Client, _monitoring, _options.Time, _place, _options.IsStandby, Interlocked.Exchange(ref _lastRun, null));
+
+    private async Task RunOnceAsync(IOwnTopic ownTopic, CancellationToken cancellationToken)
+    {
+        await using (ownTopic)
+        {
+            if (!await ownTopic.TakeOverAsync(cancellationToken))
+            {
+                return;
+            }
+
+            _access.ReloadBeforeServing();
+            _monitoring.OnUsed(); // A new run polls at the full rate at first.
+            using RunLifetime lifetime = new(_options.Time, cancellationToken);
+            await using ServiceProvider parts = RunParts.Build(_bus, _options, _monitoring, _access, ownTopic, lifetime);
+            GatewayRun run = parts.GetRequiredService<GatewayRun>();
+            try
+            {
+                run.Load();
+                _run = run;
+                await run.RunAsync();
+            }
+            finally
+            {
+                _access.Changed = () => { };
             }
         }
     }

@@ -11,7 +11,7 @@ namespace Bft.Gateway;
 /// A position has one part for each stream. An id lists up to eight of them. For more, it names a snapshot in the saved
 /// state and lists the streams that have moved since. A snapshot's name is that of its event stream, and a number.
 /// </remarks>
-internal sealed class EventIds
+internal sealed class EventIds(StateStore state, TimeProvider time, Limits limits)
 {
     private const int ListedMax = 8;
     private const int SnapshotIntervalMs = 250;
@@ -19,20 +19,17 @@ internal sealed class EventIds
 
     private static readonly ValueKind<Saved> Kind = new("event-id", HttpStateJson.Default.SavedEventId);
 
-    private readonly StateStore _state;
-    private readonly TimeProvider _time;
-    private readonly int _positionsMax;
+    private readonly StateStore _state = state;
+    private readonly TimeProvider _time = time;
+    private readonly int _positionsMax = limits.EventIdPositions;
     private readonly Dictionary<string, Cursor> _snapshots = new(StringComparer.Ordinal); // bound: Limits.EventIdPositions
     private readonly Queue<string> _oldestFirst = new();
     private long _positions;
 
-    public EventIds(StateStore state, TimeProvider time, Limits limits)
+    public void Load()
     {
-        _positionsMax = limits.EventIdPositions;
-        _state = state;
-        _time = time;
         List<(string Name, Cursor Position, DateTimeOffset Time)> saved = [];
-        state.Load(Kind, (name, snapshot) => saved.Add((name, Cursors.Parse(snapshot.Cursor), snapshot.Time)));
+        _state.Load(Kind, (name, snapshot) => saved.Add((name, Cursors.Parse(snapshot.Cursor), snapshot.Time)));
         saved.OrderBy(snapshot => snapshot.Time).ToList().ForEach(snapshot => Keep(snapshot.Name, snapshot.Position));
     }
 

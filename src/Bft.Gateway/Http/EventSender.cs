@@ -10,7 +10,9 @@ using Bft.Protocol.Receiving;
 namespace Bft.Gateway;
 
 /// <summary>Writes one stream of Server-Sent Events. It takes messages only as fast as the client reads them.</summary>
-internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User user, SubjectFilter? filter)
+internal sealed class EventSender(
+    EventIds ids, Access access, BftClient client, StateLock stateLock, RunLifetime lifetime, Monitoring monitoring, TimeProvider time,
+    PipeWriter output, User user, SubjectFilter? filter)
 {
     private const string GapAdvice = "Retention or a restore has taken messages that this reader has not read. "
         + "To go on without them, POST /cursors/NAME?acceptGaps, or read with the parameter allowGaps.";
@@ -43,8 +45,8 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
             _events.Add((null, null, gap));
             _isAtGap = start.StopsAtGap;
         });
-        await using ITimer timer = hub.Time.SetEvery(Tick, _signal);
-        hub.Monitoring.CountConnection(1);
+        await using ITimer timer = time.SetEvery(Tick, _signal);
+        monitoring.CountConnection(1);
         try
         {
             output.Write("retry: 1000\n"u8);
@@ -55,7 +57,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
             }
 
             long flushedAt = 0, idAt = 0;
-            while (!start.Feed.IsBarred && hub.Access.Renew(user) is { } present && present.MayRead(start.Feed.Topic))
+            while (!start.Feed.IsBarred && access.Renew(user) is { } present && present.MayRead(start.Feed.Topic))
             {
                 Take(start, reader, source, present);
                 WriteEvents();
@@ -71,7 +73,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
                 }
 
                 // A reader whose filter hides all messages must move on too, or it would miss a deleted part of them.
-                long now = hub.Time.MonotonicMs;
+                long now = time.MonotonicMs;
                 if (_hasMovedSinceId && now - idAt >= Tick.TotalMilliseconds / 2)
                 {
                     WriteId(source, isLast: false);
@@ -91,15 +93,15 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
         catch (OperationCanceledException)
         {
             // After the gateway's restart, the client goes on exactly here.
-            if (_hasMovedSinceId && hub.Stopping.IsCancellationRequested)
+            if (_hasMovedSinceId && lifetime.Stopping.IsCancellationRequested)
             {
                 WriteId(source, isLast: true);
             }
         }
         finally
         {
-            hub.Monitoring.CountConnection(-1);
-            using (hub.StateLock.Enter())
+            monitoring.CountConnection(-1);
+            using (stateLock.Enter())
             {
                 reader.Stop();
             }
@@ -109,7 +111,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
     private void Take(Start start, FeedReader reader, EventIds.Source source, User present)
     {
         TopicFeed feed = start.Feed;
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             if (_purgedUpTo != feed.PurgedUpTo)
             {
@@ -127,8 +129,8 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
                 }
 
                 // An id beyond the first part would let the witnesses delete that part.
-                bool isWanted = filter?.Matches(entry.Message.Subject) != false && !User.Withholds(present.Read, entry);
-                if (isWanted && start.StopsAtLarge && (entry.IsPart || (entry.Error == Entry.TooLarge && !entry.IsHidden(hub.Time))))
+                bool isWanted = filter?.Matches(entry.Message.Subject) != false && !entry.IsWithheldFrom(present.Read);
+                if (isWanted && start.StopsAtLarge && (entry.IsPart || (entry.Error == Entry.TooLarge && !entry.IsHidden(time))))
                 {
                     _large = entry;
                     return;
@@ -136,7 +138,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
 
                 source.OnMoved(entry.Position.Stream);
                 _hasMovedSinceId = true;
-                if (isWanted && !entry.IsHidden(hub.Time))
+                if (isWanted && !entry.IsHidden(time))
                 {
                     _events.Add((entry, source.Current(), null));
                     (bytes, _hasMovedSinceId) = (bytes + entry.Bytes, _events[^1].Id is null);
@@ -149,7 +151,7 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
 
     private void WriteId(EventIds.Source source, bool isLast)
     {
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             if (source.Current(isLast) is { } id)
             {
@@ -200,18 +202,18 @@ internal sealed class EventSender(Hub hub, EventIds ids, PipeWriter output, User
     private void WriteLarge(Entry entry) => WriteEvent("event: large\n", fields =>
     {
         fields.WriteString("event", "large");
-        MessageJson.WritePublisher(fields, entry.Publisher, hub.Client.Cluster.NameOf(entry.Publisher));
+        MessageJson.WritePublisher(fields, entry.Publisher, client.Cluster.NameOf(entry.Publisher));
         MessageJson.WritePosition(fields, entry.Position);
         fields.WriteString("detail", LargeAdvice);
     });
 
     private void WriteMessage(Entry entry, string? id)
     {
-        hub.Monitoring.OnDelivered();
+        monitoring.OnDelivered();
         WriteEvent(id is null ? "" : $"id: {id}\n", fields =>
         {
             fields.WriteString("event", "message");
-            MessageJson.WritePublisher(fields, entry.Publisher, hub.Client.Cluster.NameOf(entry.Publisher));
+            MessageJson.WritePublisher(fields, entry.Publisher, client.Cluster.NameOf(entry.Publisher));
             MessageJson.WritePosition(fields, entry.Position);
             fields.WriteBoolean("redelivery", false);
             fields.WriteBoolean("possibleRepeat", entry.IsPossibleRepeat);

@@ -10,14 +10,14 @@ using Microsoft.AspNetCore.Http;
 namespace Bft.Gateway;
 
 /// <summary>The routes of Server-Sent Events: where a stream begins, and the commits of its cursor. Thread-safe.</summary>
-internal sealed class EventStreams(Hub hub)
+internal sealed class EventStreams(
+    EventIds ids, NamedCursors cursors, TopicSet feeds, TopicSource source, Access access, BftClient client, StateLock stateLock,
+    RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
 {
     private const string BeyondEnd = "The event id is beyond the end of the topic.";
 
     private static readonly TimeSpan EndTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly EventIds _ids = IdsOf(hub);
-    private readonly NamedCursors _cursors = new(hub);
     private readonly ConcurrentDictionary<string, SemaphoreSlim> _checks = new(StringComparer.Ordinal); // bound: the users
 
     public async Task ServeAsync(HttpContext http, User user, Topic topic)
@@ -28,17 +28,18 @@ internal sealed class EventStreams(Hub hub)
         SubjectFilter? filter = subjects.Length == 0 ? null
             : SubjectFilter.WhyIllegal(subjects) is { } why ? throw new Problem(400, why)
             : new SubjectFilter(subjects);
-        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, lifetime.Stopping);
         try
         {
             EventSender.Start start = await BeginAsync(request, user, topic);
             Open(http.Response);
-            await new EventSender(hub, _ids, http.Response.BodyWriter, user, filter).RunAsync(start, over.Token);
+            EventSender sender = new(ids, access, client, stateLock, lifetime, monitoring, time, http.Response.BodyWriter, user, filter);
+            await sender.RunAsync(start, over.Token);
         }
         catch (Exception error) when (IsEventSource(request) && !http.Response.HasStarted
             && error is Problem { Status: 503 or 429 } or IOException or TooManyTopicsException)
         {
-            hub.Monitoring.OnRefused($"{http.Connection.RemoteIpAddress}", error.Message);
+            monitoring.OnRefused($"{http.Connection.RemoteIpAddress}", error.Message);
 
             // An EventSource tries again after a stream that ends, but never after another status than 200.
             Open(http.Response);
@@ -57,7 +58,7 @@ internal sealed class EventStreams(Hub hub)
         http.Request.Allow("id", "acceptGaps");
         string id = http.Request.Text("id") ?? (string?)http.Request.Headers["Last-Event-ID"]
             ?? Encoding.UTF8.GetString(body).Trim();
-        bool isBeyondEnd = hub.StateLock.Locked(() => _cursors.Find(user, name)) is { } saved
+        bool isBeyondEnd = stateLock.Locked(() => cursors.Find(user, name)) is { } saved
             && await IsBeyondEndAsync(user, saved.Topic, id, http.RequestAborted);
         if (isBeyondEnd)
         {
@@ -65,8 +66,8 @@ internal sealed class EventStreams(Hub hub)
         }
 
         http.Response.StatusCode = StatusCodes.Status204NoContent;
-        await hub.StateLock.Locked(() => _cursors.CommitAsync(user, name,
-            cursor => cursor is not null && hub.Topics.Open(cursor.Topic) is { } feed
+        await stateLock.Locked(() => cursors.CommitAsync(user, name,
+            cursor => cursor is not null && feeds.Open(cursor.Topic) is { } feed
             ? Resolve(id, feed) ?? throw new Problem(400, "The event id is unknown, so the cursor has not moved.")
             : throw NoCursor(name)));
     }
@@ -74,14 +75,7 @@ internal sealed class EventStreams(Hub hub)
     public Task DeleteAsync(HttpContext http, User user, string name)
     {
         http.Response.StatusCode = StatusCodes.Status204NoContent;
-        return hub.StateLock.Locked(() => _cursors.DeleteAsync(user, name));
-    }
-
-    private static EventIds IdsOf(Hub hub)
-    {
-        EventIds ids = new(hub.State, hub.Time, hub.Limits);
-        hub.OnPurged += (kept, _) => ids.OnPurged(kept);
-        return ids;
+        return stateLock.Locked(() => cursors.DeleteAsync(user, name));
     }
 
     private static Problem NoCursor(string name) =>
@@ -96,15 +90,15 @@ internal sealed class EventStreams(Hub hub)
 
     private static string? IdIn(HttpRequest request) => (string?)request.Headers["Last-Event-ID"] ?? request.Text("lastEventId");
 
-    private Cursor? Resolve(string? id, TopicFeed feed) => string.IsNullOrEmpty(id) ? null : _ids.Resolve(id, feed.Now(), feed.PurgedUpTo > 0);
+    private Cursor? Resolve(string? id, TopicFeed feed) => string.IsNullOrEmpty(id) ? null : ids.Resolve(id, feed.Now(), feed.PurgedUpTo > 0);
 
     /// <summary>R10: an id that is ahead of the feed may be another gateway's, so the witnesses decide.</summary>
     private async Task<bool> IsBeyondEndAsync(User user, Topic topic, string? id, CancellationToken cancellationToken)
     {
         Cursor? position, known;
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
-            if (hub.Topics.Find(topic) is not { IsBarred: false } feed || (position = Resolve(id, feed)) is null)
+            if (feeds.Find(topic) is not { IsBarred: false } feed || (position = Resolve(id, feed)) is null)
             {
                 return false;
             }
@@ -118,7 +112,7 @@ internal sealed class EventStreams(Hub hub)
         }
 
         const string Failure = "The event id is ahead of this gateway, and the witnesses have not confirmed it in time.";
-        Cursor end = await AskAsync(user, token => hub.Client.GetHeadAsync(topic, token), Failure, cancellationToken);
+        Cursor end = await AskAsync(user, token => client.GetHeadAsync(topic, token), Failure, cancellationToken);
         return !known.Raise(end).Covers(position);
     }
 
@@ -126,7 +120,7 @@ internal sealed class EventStreams(Hub hub)
     private async Task<T> AskAsync<T>(
         User user, Func<CancellationToken, Task<T>> ask, string failure, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, hub.Stopping);
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lifetime.Stopping);
         limit.CancelAfter(EndTimeout);
         SemaphoreSlim own = _checks.GetOrAdd(user.Name, _ => new SemaphoreSlim(1));
         try
@@ -134,7 +128,7 @@ internal sealed class EventStreams(Hub hub)
             await own.WaitAsync(limit.Token);
             try
             {
-                using RateLimitLease permit = await hub.Topics.Searches.AcquireAsync(1, limit.Token);
+                using RateLimitLease permit = await source.PermitSearchAsync(limit.Token);
                 return await ask(limit.Token);
             }
             finally
@@ -152,10 +146,10 @@ internal sealed class EventStreams(Hub hub)
     private async Task<Cursor> FindOldestAsync(User user, TopicFeed feed, CancellationToken cancellationToken)
     {
         // A stream that the gateway has read and that is not listed is gone altogether.
-        Cursor oldest = hub.StateLock.Locked(feed.Head.Copy);
+        Cursor oldest = stateLock.Locked(feed.Head.Copy);
         const string Failure = "The witnesses have not said in time where the topic begins.";
         foreach (StreamInfo stream in await AskAsync(
-            user, token => hub.Client.GetStreamsAsync(feed.Topic, null, token), Failure, cancellationToken))
+            user, token => client.GetStreamsAsync(feed.Topic, null, token), Failure, cancellationToken))
         {
             oldest.Forget(stream.Stream);
             if (!stream.Start.IsFirst)
@@ -170,14 +164,14 @@ internal sealed class EventStreams(Hub hub)
     private async Task AcceptGapsAsync(HttpContext http, User user, string name)
     {
         http.Request.Allow("acceptGaps");
-        TopicFeed feed = hub.StateLock.Locked(() => OpenFeed(_cursors.Find(user, name)?.Topic ?? throw NoCursor(name)));
+        TopicFeed feed = stateLock.Locked(() => OpenFeed(cursors.Find(user, name)?.Topic ?? throw NoCursor(name)));
         Cursor oldest = await FindOldestAsync(user, feed, http.RequestAborted);
         http.Response.StatusCode = StatusCodes.Status204NoContent;
-        await hub.StateLock.Locked(
-            () => _cursors.CommitAsync(user, name, cursor => cursor?.Topic == feed.Topic ? oldest : throw NoCursor(name)));
+        await stateLock.Locked(
+            () => cursors.CommitAsync(user, name, cursor => cursor?.Topic == feed.Topic ? oldest : throw NoCursor(name)));
     }
 
-    private TopicFeed OpenFeed(Topic topic) => hub.Topics.Open(topic) is { IsReady: true } feed ? feed
+    private TopicFeed OpenFeed(Topic topic) => feeds.Open(topic) is { IsReady: true } feed ? feed
         : throw new Problem(503, "The topic cannot be read yet, because too few witnesses answer or the gateway is catching up.");
 
     private async Task<EventSender.Start> BeginAsync(HttpRequest request, User user, Topic topic)
@@ -191,19 +185,19 @@ internal sealed class EventStreams(Hub hub)
 
         // What was deleted before a reader began must not look like a gap when it resumes.
         Cursor oldest = new(topic);
-        if (hub.StateLock.Locked(() => FindFeedToList(request, user, topic, isBeyondEnd)) is { } listed)
+        if (stateLock.Locked(() => FindFeedToList(request, user, topic, isBeyondEnd)) is { } listed)
         {
             oldest = await FindOldestAsync(user, listed, aborted);
         }
 
         EventSender.Start? start = null;
         Task saved = Task.CompletedTask;
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             TopicFeed feed = OpenFeed(topic);
             if (request.Text("cursor") is { } name)
             {
-                saved = _cursors.CommitAsync(
+                saved = cursors.CommitAsync(
                     user, name, named => (start = StartOf(request, feed, named, oldest, isBeyondEnd)).Position);
             }
 
@@ -219,7 +213,7 @@ internal sealed class EventStreams(Hub hub)
     {
         TopicFeed feed = OpenFeed(topic);
         bool resumes = (!isBeyondEnd && Resolve(IdIn(request), feed) is not null)
-            || (request.Text("cursor") is { } name && _cursors.Find(user, name) is not null);
+            || (request.Text("cursor") is { } name && cursors.Find(user, name) is not null);
         bool isInMemory = feed.Recent.Before(new Cursor(topic), feed.Head) is not null;
         return resumes || isInMemory || request.Text("from") is not (null or "earliest") ? null : feed;
     }

@@ -9,37 +9,54 @@ using Microsoft.AspNetCore.Server.Kestrel.Https;
 namespace Bft.Gateway;
 
 /// <summary>Sets up the web server.</summary>
-internal static class HttpServer
+internal sealed class HttpServer(
+    HttpApi api, Access access, GatewayOptions options, Limits limits, RunLifetime lifetime, Monitoring monitoring)
 {
-    public static WebApplication Build(Hub hub, HttpApi api, IPEndPoint address, int connectionsMax)
+    /// <exception cref="IOException">The address is taken, or is not this machine's.</exception>
+    public async Task<IListener> StartAsync(IPEndPoint address, int connectionsMax)
+    {
+        WebApplication server = Build(address, connectionsMax);
+        try
+        {
+            await server.StartAsync(CancellationToken.None);
+            return new Listener(server);
+        }
+        catch
+        {
+            await server.DisposeAsync();
+            throw;
+        }
+    }
+
+    private WebApplication Build(IPEndPoint address, int connectionsMax)
     {
         WebApplicationBuilder builder = WebHosts.CreateBuilder();
         builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel =>
         {
             kestrel.AddServerHeader = false;
-            kestrel.Limits.MaxRequestBodySize = hub.Limits.PacketBytes;
+            kestrel.Limits.MaxRequestBodySize = limits.PacketBytes;
             kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
             kestrel.Limits.MinResponseDataRate = null; // A slow reader is slowed, and not cut off.
-            kestrel.Limits.MinRequestBodyDataRate = null; // Requests.BodyAsync ends a body that makes no progress.
+            kestrel.Limits.MinRequestBodyDataRate = null; // RequestBodies ends a body that makes no progress.
             kestrel.Listen(address, listen =>
             {
                 listen.Protocols = HttpProtocols.Http1;
-                if (hub.Options.PublicTopics.Count > 0)
+                if (options.PublicTopics.Count > 0)
                 {
-                    AddressConnections addresses = new(connectionsMax, hub.Limits.PublicPerAddress, hub.Monitoring);
+                    AddressConnections addresses = new(connectionsMax, limits.PublicPerAddress, monitoring);
                     listen.Use(next => connection => addresses.ServeAsync(connection, next));
                 }
 
-                if (hub.Access.Certificate is not null)
+                if (access.Certificate is not null)
                 {
                     listen.UseHttps(new TlsHandshakeCallbackOptions
                     {
-                        OnConnection = _ => new(new SslServerAuthenticationOptions { ServerCertificateContext = hub.Access.Certificate }),
+                        OnConnection = _ => new(new SslServerAuthenticationOptions { ServerCertificateContext = access.Certificate }),
                     });
                 }
 
                 listen.Use(next => connection =>
-                    BodilessPosts.ServeAsync(connection, next, kestrel.Limits.RequestHeadersTimeout, hub.Stopping));
+                    BodilessPosts.ServeAsync(connection, next, kestrel.Limits.RequestHeadersTimeout, lifetime.Stopping));
             });
         });
         BoundedTransport.AddTo<DrainingTransport>(builder.Services, connectionsMax);
@@ -47,5 +64,14 @@ internal static class HttpServer
         server.UseWebSockets();
         server.Run(api.ServeAsync);
         return server;
+    }
+
+    private sealed class Listener(WebApplication server) : IListener
+    {
+        public string Url { get; } = server.Urls.Single();
+
+        public Task StopAsync(CancellationToken cancellationToken) => server.StopAsync(cancellationToken);
+
+        public ValueTask DisposeAsync() => server.DisposeAsync();
     }
 }

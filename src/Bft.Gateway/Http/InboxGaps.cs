@@ -4,32 +4,30 @@ namespace Bft.Gateway;
 
 /// <summary>Remembers that unread mail is gone, until a user accepts that. Callers must hold the state's lock.</summary>
 /// <remarks>The inbox's cursor cannot do it, because on a standby's disk it also misses the mail that another has finished.</remarks>
-internal sealed class InboxGaps
+internal sealed class InboxGaps(StateStore state)
 {
     private const string Key = "open";
 
     private static readonly ValueKind<string> Kind = new("inbox-gap", StateJson.Default.String);
 
-    private readonly StateStore _state;
-    private readonly InboxProgress _reported; // so that no later run finds the same gap again
+    private readonly InboxProgress _reported = new(state, "inbox-gone"); // so that no later run finds the same gap again
     private TaskCompletionSource _found = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    public InboxGaps(StateStore state)
-    {
-        _state = state;
-        _reported = new InboxProgress(state, "inbox-gone");
-        state.Load(Kind, (_, _) => _found.TrySetResult());
-    }
 
     /// <summary>Is complete while there is a gap that nobody has accepted.</summary>
     public Task Found => _found.Task;
+
+    public void Load()
+    {
+        _reported.Load();
+        state.Load(Kind, (_, _) => _found.TrySetResult());
+    }
 
     public void OnSkipped(SlotsSkipped gap, InboxProgress acknowledged)
     {
         MessagePosition last = new(gap.Stream, gap.Floor.Preceding, 0);
         if (!acknowledged.Covers(last) && !_reported.Covers(last))
         {
-            _state.Put(Kind, Key, last.ToString());
+            state.Put(Kind, Key, last.ToString());
             _ = _reported.SaveAsync(last);
             _found.TrySetResult();
         }
@@ -40,9 +38,9 @@ internal sealed class InboxGaps
         if (_found.Task.IsCompleted)
         {
             _found = new(TaskCreationOptions.RunContinuationsAsynchronously);
-            _state.Delete(Kind, Key);
+            state.Delete(Kind, Key);
         }
 
-        return _state.SaveAsync();
+        return state.SaveAsync();
     }
 }

@@ -8,14 +8,16 @@ using Microsoft.AspNetCore.Http;
 namespace Bft.Gateway;
 
 /// <summary>The routes for mail and requests. Users need the topic inbox/NAME in their lists.</summary>
-internal sealed class Mailboxes(Hub hub)
+internal sealed class Mailboxes(
+    MessageBus bus, BftClient client, DirectoryWatch directory, Access access, StateStore state, StateLock stateLock,
+    RunLifetime lifetime, TimeProvider time)
 {
     private static readonly TimeSpan OpenTimeout = TimeSpan.FromSeconds(10);
     private static readonly Task Never = new TaskCompletionSource().Task;
 
     private readonly Lock _gate = new();
-    private readonly InboxProgress _progress = new(hub.State);
-    private readonly InboxGaps _gaps = new(hub.State);
+    private readonly InboxProgress _progress = new(state);
+    private readonly InboxGaps _gaps = new(state);
     private readonly TaskCompletionSource _hasRead = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Channel<ReceivedMessage>? _inbox; // holds the oldest message until it is acknowledged
     private TaskCompletionSource _stopFilling = new();
@@ -23,16 +25,23 @@ internal sealed class Mailboxes(Hub hub)
     private ulong _purgedUpTo;
     private bool _includesUndecryptable; // in the present reading
 
+    /// <summary>The caller must hold the state's lock.</summary>
+    public void Load()
+    {
+        _progress.Load();
+        _gaps.Load();
+    }
+
     public async Task SendAsync(HttpContext http, User user, string recipient, byte[] body, CancellationToken cancellationToken)
     {
         http.Request.Allow("subject", "key", "wait", "receipt", "timeout");
         recipient = await AllowedNameAsync(user, recipient, cancellationToken);
         bool wantsReceipt = http.Request.Flag("receipt");
         SendOptions options = new() { MsgId = http.Request.Id(user), WaitForAck = http.Request.Time("wait") };
-        SendResult sent = await hub.Bus.SendAsync(recipient, http.Request.Message(body), options, cancellationToken);
+        SendResult sent = await bus.SendAsync(recipient, http.Request.Message(body), options, cancellationToken);
         bool isAccepted = options.WaitForAck is not null;
         if (wantsReceipt && isAccepted
-            && !(sent.Acceptance is { } acceptance && ReceiptRule.ShowsOneMessage(hub.Client.Cluster.Committee.Cluster, acceptance)))
+            && !(sent.Acceptance is { } acceptance && ReceiptRule.ShowsOneMessage(client.Cluster.Committee.Cluster, acceptance)))
         {
             throw new Problem(409, "The mail was accepted, so do not send it again. There is no receipt, because it would "
                 + "reveal the recipient's answers to others. The recipient must upgrade Bft.");
@@ -56,7 +65,7 @@ internal sealed class Mailboxes(Hub hub)
         responder = await AllowedNameAsync(user, responder, cancellationToken);
         Message request = http.Request.Message(body);
         SendOptions options = new() { MsgId = http.Request.Id(user) };
-        ReceivedMessage answer = await hub.Bus.RequestAsync(responder, request, http.Request.Timeout(), options, cancellationToken);
+        ReceivedMessage answer = await bus.RequestAsync(responder, request, http.Request.Timeout(), options, cancellationToken);
         if (answer.IsLarge)
         {
             throw new Problem(502, "The responder has answered with a large message, which a request cannot return.");
@@ -70,7 +79,7 @@ internal sealed class Mailboxes(Hub hub)
         http.Request.Allow("timeout", "undecryptable", "allowGaps");
         bool undecryptable = http.Request.Flag("undecryptable");
         ChannelReader<ReceivedMessage> inbox = Open(user, undecryptable: undecryptable);
-        Task gapFound = http.Request.Flag("allowGaps") ? Never : hub.StateLock.Locked(() => _gaps.Found);
+        Task gapFound = http.Request.Flag("allowGaps") ? Never : stateLock.Locked(() => _gaps.Found);
         ReceivedMessage? message;
         try
         {
@@ -102,7 +111,7 @@ internal sealed class Mailboxes(Hub hub)
                 + "To go on without it, POST /inbox/accept-gaps, or read with the parameter allowGaps.");
         }
 
-        _ = message is null ? null : Open(hub.Access.Renew(user) ?? throw Problem.Revoked);
+        _ = message is null ? null : Open(access.Renew(user) ?? throw Problem.Revoked);
         if (message?.Error is { Kind: MessageErrorKind.IncompleteParts } incomplete && !http.Request.Flag("allowGaps"))
         {
             throw new Problem(409, $"The oldest message stays unread. {incomplete.Description} "
@@ -133,7 +142,7 @@ internal sealed class Mailboxes(Hub hub)
         await (!http.Request.Flag("reply") ? message.AckAsync(cancellationToken)
             : message.Envelope is { Type: MessageType.Request, Id: not null } ? message.ReplyAsync(http.Request.Message(body), cancellationToken)
             : throw new Problem(409, "The message is not a request, so it cannot be answered."));
-        Task saved = hub.StateLock.Locked(() => _progress.SaveAsync(message.Position));
+        Task saved = stateLock.Locked(() => _progress.SaveAsync(message.Position));
         lock (_gate)
         {
             _ = inbox.TryPeek(out ReceivedMessage? oldest) && oldest == message && inbox.TryRead(out _);
@@ -148,7 +157,7 @@ internal sealed class Mailboxes(Hub hub)
         http.Request.Allow();
         Open(user);
         http.Response.StatusCode = StatusCodes.Status204NoContent;
-        return hub.StateLock.Locked(_gaps.AcceptAsync);
+        return stateLock.Locked(_gaps.AcceptAsync);
     }
 
     private static Topic InboxOf(string client) => new($"inbox/{client}");
@@ -158,7 +167,7 @@ internal sealed class Mailboxes(Hub hub)
         $"The message {held.Position} cannot be decrypted. It stays unread, and so does its sender's later mail. Copy the missing key "
         + "to the gateway's folder encryption-keys. To give the message up, get it with GET /inbox?undecryptable, and acknowledge it.");
 
-    private bool IsExpired(ReceivedMessage message) => message.Envelope.Expires <= hub.Time.GetUtcNow();
+    private bool IsExpired(ReceivedMessage message) => message.Envelope.Expires <= time.GetUtcNow();
 
     private static void Demand(bool isAllowed, string client)
     {
@@ -173,10 +182,10 @@ internal sealed class Mailboxes(Hub hub)
     /// </summary>
     private async Task<string> AllowedNameAsync(User user, string name, CancellationToken cancellationToken)
     {
-        await hub.Directory.CheckAsync(cluster => cluster.ClientNamed(name, hub.Client.Identity) is not null, cancellationToken);
-        string? full = hub.Client.Cluster.ClientNamed(name, hub.Client.Identity)?.Name;
+        await directory.CheckAsync(cluster => cluster.ClientNamed(name, client.Identity) is not null, cancellationToken);
+        string? full = client.Cluster.ClientNamed(name, client.Identity)?.Name;
         Demand(user.MayPublish(InboxOf(full ?? name)), full ?? name);
-        return full is null && hub.Directory.IsUsed
+        return full is null && client.UsesDirectory
             ? throw new Problem(403, $"There is no client named '{name}'. An admin adds it with `bft client add {name}`.")
             : full ?? name;
     }
@@ -186,7 +195,7 @@ internal sealed class Mailboxes(Hub hub)
     /// <param name="undecryptable">Whether a request for mail also takes what does not open. It is null for other requests.</param>
     private ChannelReader<ReceivedMessage> Open(User user, ChannelReader<ReceivedMessage>? outdated = null, bool? undecryptable = null)
     {
-        string self = hub.Client.Cluster.NameOf(hub.Client.Identity) ?? "";
+        string self = client.Cluster.NameOf(client.Identity) ?? "";
         Demand(user.MayRead(InboxOf(self)), self);
         lock (_gate)
         {
@@ -198,12 +207,12 @@ internal sealed class Mailboxes(Hub hub)
             }
 
             // The message that waits here may have been purged. If not, the next reading brings it again.
-            (ulong before, _purgedUpTo) = (_purgedUpTo, hub.Directory.PurgeOf(InboxOf(self)));
+            (ulong before, _purgedUpTo) = (_purgedUpTo, client.PurgeOf(InboxOf(self)));
             if (_inbox is null or { Reader.Completion.IsCompleted: true } || _inbox.Reader == outdated || before != _purgedUpTo
                 || (undecryptable ?? _includesUndecryptable) != _includesUndecryptable)
             {
                 _includesUndecryptable = undecryptable ?? false;
-                IAsyncEnumerable<ReceivedMessage> messages = hub.Bus.ReadInboxAsync(
+                IAsyncEnumerable<ReceivedMessage> messages = bus.ReadInboxAsync(
                     new() { IncludeUndecryptable = _includesUndecryptable, AllowGaps = true, OnSkipped = OnSkipped });
                 _inbox?.Writer.TryComplete();
                 _inbox = Channel.CreateBounded<ReceivedMessage>(1);
@@ -218,7 +227,7 @@ internal sealed class Mailboxes(Hub hub)
 
     private void OnSkipped(SlotsSkipped gap)
     {
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             _gaps.OnSkipped(gap, _progress);
         }
@@ -228,7 +237,7 @@ internal sealed class Mailboxes(Hub hub)
         IAsyncEnumerable<ReceivedMessage> messages, ChannelWriter<ReceivedMessage> inbox, Task previous, Task stop)
     {
         await previous; // It holds the cursor.
-        using CancellationTokenSource reading = CancellationTokenSource.CreateLinkedTokenSource(hub.Stopping);
+        using CancellationTokenSource reading = CancellationTokenSource.CreateLinkedTokenSource(lifetime.Stopping);
         Task copying = CopyAsync(messages, inbox, reading.Token);
         await Task.WhenAny(copying, stop);
         await reading.CancelAsync();
@@ -242,7 +251,7 @@ internal sealed class Mailboxes(Hub hub)
         {
             await foreach (ReceivedMessage message in messages.WithCancellation(cancellationToken))
             {
-                if (hub.StateLock.Locked(() => _progress.Covers(message.Position)))
+                if (stateLock.Locked(() => _progress.Covers(message.Position)))
                 {
                     await message.AckAsync(cancellationToken);
                     continue;

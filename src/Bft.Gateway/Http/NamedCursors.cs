@@ -3,21 +3,13 @@ using Bft.Protocol.Receiving;
 namespace Bft.Gateway;
 
 /// <summary>The durable cursors of event streams. Each user has its own names. Callers must hold the state's lock.</summary>
-internal sealed class NamedCursors
+internal sealed class NamedCursors(TopicSet feeds, StateStore state, Limits limits)
 {
     public static readonly ValueKind<Saved> Kind = new("cursor", HttpStateJson.Default.SavedCursor);
 
     private readonly Dictionary<(string User, string Name), Cursor> _cursors = []; // bound: the limit on cursors
-    private readonly Hub _hub;
 
-    public NamedCursors(Hub hub)
-    {
-        _hub = hub;
-        hub.State.Load(Kind, (_, saved) => _cursors[(saved.User, saved.Name)] = Cursors.Parse(saved.Cursor));
-        hub.OnPurged += (kept, _) => OnPurged(kept);
-        hub.OnTopicsChanged += DeleteRemoved;
-        hub.Holds.OnAsked += AddNeeds;
-    }
+    public void Load() => state.Load(Kind, (_, saved) => _cursors[(saved.User, saved.Name)] = Cursors.Parse(saved.Cursor));
 
     public Cursor? Find(User user, string name) => _cursors.GetValueOrDefault((user.Name, name));
 
@@ -26,12 +18,12 @@ internal sealed class NamedCursors
     {
         Cursor? old = Find(user, name);
         Cursor position = name.Length is 0 or > Limits.NameLength ? throw new Problem(400, "A cursor's name must have 1 to 255 characters.")
-            : old is null && _cursors.Count >= _hub.Limits.Cursors
+            : old is null && _cursors.Count >= limits.Cursors
                 ? throw new Problem(429, $"The gateway has {_cursors.Count} cursors. Delete some, or raise --limit cursors.")
-            : old is null && !_hub.State.HasRoom ? throw new Problem(429, Hub.NoRoomForState)
+            : old is null && !state.HasRoom ? throw new Problem(429, StateStore.NoRoom)
             : choose(old?.Copy());
         Set(user.Name, name, old?.Raise(position) ?? position.Copy());
-        return _hub.State.SaveAsync();
+        return state.SaveAsync();
     }
 
     public Task DeleteAsync(User user, string name)
@@ -41,11 +33,11 @@ internal sealed class NamedCursors
             throw new Problem(404, $"There is no cursor '{name}'.");
         }
 
-        _hub.State.Delete(Kind, $"{user.Name}:{name}");
-        return _hub.State.SaveAsync();
+        state.Delete(Kind, $"{user.Name}:{name}");
+        return state.SaveAsync();
     }
 
-    private void OnPurged(Cursor kept)
+    public void OnPurged(Cursor kept)
     {
         foreach (((string user, string name), Cursor cursor) in _cursors.Where(one => one.Value.Topic == kept.Topic).ToArray())
         {
@@ -54,7 +46,7 @@ internal sealed class NamedCursors
         }
     }
 
-    private void AddNeeds(TopicNeeds needs)
+    public void AddNeeds(TopicNeeds needs)
     {
         foreach (Cursor cursor in _cursors.Values.Where(cursor => cursor.Topic == needs.From.Topic))
         {
@@ -62,18 +54,18 @@ internal sealed class NamedCursors
         }
     }
 
-    private void DeleteRemoved()
+    public void DeleteRemoved()
     {
         foreach (((string user, string name), _) in
-            _cursors.Where(one => one.Value.Positions.Count == 0 && _hub.Directory.IsRemoved(one.Value.Topic)).ToArray())
+            _cursors.Where(one => one.Value.Positions.Count == 0 && feeds.IsRemoved(one.Value.Topic)).ToArray())
         {
             _cursors.Remove((user, name));
-            _hub.State.Delete(Kind, $"{user}:{name}");
+            state.Delete(Kind, $"{user}:{name}");
         }
     }
 
     private void Set(string user, string name, Cursor cursor) =>
-        _hub.State.Put(Kind, $"{user}:{name}", new Saved(user, name, (_cursors[(user, name)] = cursor).Encode()));
+        state.Put(Kind, $"{user}:{name}", new Saved(user, name, (_cursors[(user, name)] = cursor).Encode()));
 
     internal sealed record Saved(string User, string Name, byte[] Cursor);
 }

@@ -14,20 +14,22 @@ namespace Bft.Gateway;
 internal sealed record ProofRequest(Topic Topic, string? Position);
 
 /// <summary>The routes whose answers a reader verifies itself. Thread-safe.</summary>
-internal sealed class Proofs(Hub hub) : IDisposable
+internal sealed class Proofs(
+    BftClient client, NameMap names, Access access, RequestBodies bodies, GatewayOptions options, RunLifetime lifetime,
+    Monitoring monitoring, TimeProvider time) : IDisposable
 {
     private const string ContentType = "application/octet-stream";
     private const int PositionBytes = Digest.Length + sizeof(ulong);
     private static readonly TimeSpan ReceiptTimeout = TimeSpan.FromSeconds(30);
 
-    private readonly ProofRelay _relay = new(hub.Client);
-    private readonly Lazy<PublicReaders> _public = new(() => new(hub.Limits)); // Its limiters wake ten times a second.
+    private readonly ProofRelay _relay = new(client);
+    private readonly Lazy<PublicReaders> _public = new(() => new(options.Limits)); // Its limiters wake ten times a second.
 
     /// <summary>Returns null for any other route. A served topic whose own name ends in /proofs keeps its event stream.</summary>
     public ProofRequest? Match(string method, string route, string? name) => (method, route, name?.Split('/')) switch
     {
         ("GET" or "POST" or "OPTIONS", "proofs", { }) => new(new Topic(name), null),
-        (_, "topics", { }) when Topic.WhyIllegal(name) is null && hub.Names.Serves(new Topic(name)) => null,
+        (_, "topics", { }) when Topic.WhyIllegal(name) is null && names.Serves(new Topic(name)) => null,
         ("GET" or "OPTIONS", "topics", [.. [_, ..] topic, "proofs"]) => new(new Topic(string.Join('/', topic)), null),
         ("GET" or "OPTIONS", "topics", [.. [_, ..] topic, "receipts", var position]) => new(new Topic(string.Join('/', topic)), position),
         _ => null,
@@ -81,17 +83,18 @@ internal sealed class Proofs(Hub hub) : IDisposable
     private async Task SendFeedAsync(HttpContext http, Topic topic, User? user)
     {
         http.Request.Allow("cursor");
-        Cursor from = CursorOf(topic, http.Request.Text("cursor") ?? await ReadCursorAsync(http.Request));
-        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
+        Cursor from = CursorOf(topic, http.Request.Text("cursor") ?? Encoding.UTF8.GetString(await bodies.ReadBrieflyAsync(http.Request)));
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, lifetime.Stopping);
         http.Response.ContentType = ContentType;
         http.Response.Headers["X-Accel-Buffering"] = "no";
-        hub.Monitoring.CountConnection(1);
+        monitoring.CountConnection(1);
         try
         {
             Task feed = _relay.WriteFeedAsync(from, http.Response.Body, over.Token);
-            while (!feed.IsCompleted && (user is null || hub.Access.Renew(user)?.MayReadWhole(topic.Name) == true))
+            while (!feed.IsCompleted && (user is null || access.Renew(user)?.MayReadWhole(topic.Name) == true))
             {
-                await feed.WaitAsync(TimeSpan.FromSeconds(1), CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await feed.WaitAsync(TimeSpan.FromSeconds(1), time, CancellationToken.None)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             await over.CancelAsync();
@@ -106,20 +109,13 @@ internal sealed class Proofs(Hub hub) : IDisposable
             // The reader connects again with its cursor, and is then told any reason that lasts.
             if (error is not OperationCanceledException)
             {
-                hub.Monitoring.OnRefused($"{http.Connection.RemoteIpAddress}", error.Message);
+                monitoring.OnRefused($"{http.Connection.RemoteIpAddress}", error.Message);
             }
         }
         finally
         {
-            hub.Monitoring.CountConnection(-1);
+            monitoring.CountConnection(-1);
         }
-    }
-
-    /// <summary>The feed lasts long, so it does not keep the memory that its body was granted.</summary>
-    private async Task<string> ReadCursorAsync(HttpRequest request)
-    {
-        using UploadBudget.Upload upload = new(hub.Uploads);
-        return Encoding.UTF8.GetString(await request.BodyAsync(hub, upload));
     }
 
     private async Task SendReceiptAsync(HttpContext http, Topic topic, string text)
@@ -128,13 +124,13 @@ internal sealed class Proofs(Hub hub) : IDisposable
         MessagePosition position = MessagePosition.TryParse(text, out MessagePosition parsed)
             ? parsed
             : throw new Problem(400, "A position is STREAM:SEQUENCE:INDEX, with all 64 digits of the stream's id.");
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
-        limit.CancelAfter(ReceiptTimeout);
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, lifetime.Stopping);
+        using CancellationTokenSource limit = time.StartTimeout(ReceiptTimeout, over.Token);
         try
         {
             // A public topic has nothing to hide.
             bool hasTimestamp = http.Request.Flag("timestamp");
-            Task<Receipt?> making = http.Request.Flag("neighbours") || hub.Options.PublicTopics.Contains(topic)
+            Task<Receipt?> making = http.Request.Flag("neighbours") || options.PublicTopics.Contains(topic)
                 ? _relay.GetReceiptWithNeighboursAsync(topic, position, hasTimestamp, limit.Token)
                 : _relay.GetReceiptAsync(topic, position, hasTimestamp, limit.Token);
             Receipt receipt = await making

@@ -8,7 +8,9 @@ using Microsoft.AspNetCore.Http;
 namespace Bft.Gateway;
 
 /// <summary>The routes for work queues. The gateway is one member of each group, and all its callers share that. Thread-safe.</summary>
-internal sealed class Queues(Hub hub)
+internal sealed class Queues(
+    MessageBus bus, BftClient client, DirectoryWatch directory, TopicSet feeds, QuorumWatch quorum, Access access,
+    GatewayOptions settings, RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
 {
     private const int JobsMax = 4096;
     private const int FetchMax = 256;
@@ -26,7 +28,7 @@ internal sealed class Queues(Hub hub)
         HttpRequest request = http.Request;
         request.Allow("group", "count", "timeout", "ackWait", "maxDeliver");
         string group = request.Text("group") is { Length: > 0 } name ? name : throw new Problem(400, "The parameter 'group' is missing.");
-        await hub.Directory.TryLearnAsync(() => IsMemberOf(FullNameOf(name)), http.RequestAborted);
+        await directory.TryLearnAsync(() => IsMemberOf(FullNameOf(name)), http.RequestAborted);
 
         // The user's list must cover the full name, because that is the group whose jobs it takes.
         group = FullNameOf(group);
@@ -36,16 +38,16 @@ internal sealed class Queues(Hub hub)
         }
 
         int count = request.Number("count", FetchMax) ?? 1;
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, lifetime.Stopping);
         limit.CancelAfter(request.Timeout());
-        hub.Readiness.WatchQuorum();
+        quorum.Watch();
         Member member = Rent(topic, group, request.Time("ackWait"), request.Number("maxDeliver", 1_000_000));
         (string Id, Job Job)[] jobs = [];
         try
         {
             Consumer consumer = await member.Opened.WaitAsync(limit.Token);
             IReadOnlyList<Job> fetched = await consumer.FetchAsync(count, limit.Token);
-            if (hub.Access.Renew(user) is not { } present || !present.MayReadWhole(topic.Name)
+            if (access.Renew(user) is not { } present || !present.MayReadWhole(topic.Name)
                 || !present.MayRead(new Topic($"group/{FullNameOf(group)}")))
             {
                 await Task.WhenAll(fetched.Select(job => job.NakAsync(reason: "The user who fetched the job had lost the right.")));
@@ -56,7 +58,7 @@ internal sealed class Queues(Hub hub)
         }
         catch (OperationCanceledException) when (limit.IsCancellationRequested)
         {
-            if (!hub.Readiness.HasQuorum && !hub.Stopping.IsCancellationRequested)
+            if (!quorum.HasQuorum && !lifetime.Stopping.IsCancellationRequested)
             {
                 throw new Problem(503, "Too few witnesses are serving, so no job can be handed out. Jobs may be waiting.");
             }
@@ -120,7 +122,7 @@ internal sealed class Queues(Hub hub)
     {
         lock (_lock)
         {
-            long usedBefore = hub.Time.MonotonicMs - (long)hub.Options.IdleTime.TotalMilliseconds;
+            long usedBefore = time.MonotonicMs - (long)settings.IdleTime.TotalMilliseconds;
             _members.Values.Where(member => member.Users == 0 && member.UsedAt < usedBefore).ToList().ForEach(Close);
         }
     }
@@ -132,8 +134,8 @@ internal sealed class Queues(Hub hub)
     {
         lock (_lock)
         {
-            _members.Values.Where(member => hub.Directory.IsUsed
-                && !(hub.Topics.MayRead(member.Key.Topic) && IsMemberOf(member.Key.Group)))
+            _members.Values.Where(member => client.UsesDirectory
+                && !(feeds.MayRead(member.Key.Topic) && IsMemberOf(member.Key.Group)))
                 .ToList().ForEach(Close);
         }
     }
@@ -148,9 +150,9 @@ internal sealed class Queues(Hub hub)
         }
     }
 
-    private string FullNameOf(string group) => hub.Client.Cluster.GroupNamed(group, hub.Client.Identity);
+    private string FullNameOf(string group) => client.Cluster.GroupNamed(group, client.Identity);
 
-    private bool IsMemberOf(string group) => hub.Client.Cluster.MayPublish(new Topic($"group/{group}"), hub.Client.Identity);
+    private bool IsMemberOf(string group) => client.Cluster.MayPublish(new Topic($"group/{group}"), client.Identity);
 
     private async Task AnswerAsync(HttpContext http, (string Id, Job Job)[] jobs)
     {
@@ -160,7 +162,7 @@ internal sealed class Queues(Hub hub)
             fields.WriteStartArray("jobs");
             foreach ((string id, Job job) in jobs)
             {
-                hub.Monitoring.OnDelivered();
+                monitoring.OnDelivered();
                 fields.WriteStartObject();
                 fields.WriteString("ack", $"/jobs/{id}/ack");
                 fields.WriteString("nak", $"/jobs/{id}/nak");
@@ -194,7 +196,7 @@ internal sealed class Queues(Hub hub)
                     MaxAckPending = JobsMax,
                     IsolateSuspects = false,
                     DuplicateWindow = DuplicateWindow,
-                    AllowGaps = hub.Options.AllowsRetentionLoss,
+                    AllowGaps = settings.AllowsRetentionLoss,
                 };
                 ConsumeOptions options = usual with { AckWait = ackWait ?? usual.AckWait, MaxDeliver = maxDeliver ?? usual.MaxDeliver };
                 member = _members[(topic, group)] = new Member(topic, options, OpenAsync(topic, options, MakeRoom((topic, group))));
@@ -215,7 +217,7 @@ internal sealed class Queues(Hub hub)
     /// <summary>Returns what must have closed before a member opens.</summary>
     private Task MakeRoom((Topic, string) key)
     {
-        Member? idle = _members.Count < hub.Limits.Queues ? null
+        Member? idle = _members.Count < settings.Limits.Queues ? null
             : _members.Values.Where(member => member.Users == 0).MinBy(member => member.UsedAt)
                 ?? throw new Problem(429, $"The gateway has {_members.Count} queues in use. Raise --limit queues.");
         if (idle is not null)
@@ -229,14 +231,14 @@ internal sealed class Queues(Hub hub)
     private async Task<Consumer> OpenAsync(Topic topic, ConsumeOptions options, Task room)
     {
         await room.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        return await hub.Bus.OpenConsumerAsync(topic.Name, options, hub.Stopping);
+        return await bus.OpenConsumerAsync(topic.Name, options, lifetime.Stopping);
     }
 
     private void Return(Member member)
     {
         lock (_lock)
         {
-            (member.Users, member.UsedAt) = (member.Users - 1, hub.Time.MonotonicMs);
+            (member.Users, member.UsedAt) = (member.Users - 1, time.MonotonicMs);
         }
     }
 
@@ -273,7 +275,7 @@ internal sealed class Queues(Hub hub)
             {
                 _members.Remove(member.Key);
                 _closing.Where(closing => closing.Value.IsCompleted).ToList().ForEach(closed => _closing.Remove(closed.Key));
-                _closing[member.Key] = hub.Run(() => CloseAsync(member));
+                _closing[member.Key] = lifetime.Run(() => CloseAsync(member));
             }
         }
     }
@@ -287,7 +289,7 @@ internal sealed class Queues(Hub hub)
         }
         catch (Exception error) when (error is BftException or IOException)
         {
-            hub.Monitoring.Log.ProgressNotSaved(member.Key.Group, error.Message);
+            monitoring.Log.ProgressNotSaved(member.Key.Group, error.Message);
         }
     }
 

@@ -5,13 +5,13 @@ using Microsoft.AspNetCore.Http;
 namespace Bft.Gateway;
 
 /// <summary>Checks who is asking. Without the checks of Host and Origin, any web page could publish through a browser.</summary>
-internal sealed class RequestGuard(Hub hub)
+internal sealed class RequestGuard(Access access, GatewayOptions options)
 {
     /// <exception cref="Problem">The gateway has no users file, and another user of this machine is asking.</exception>
     public void CheckLocalUser(ConnectionInfo connection)
     {
         IPEndPoint server = new(connection.LocalIpAddress!, connection.LocalPort);
-        if (hub.Access.WhyRefused(server, new IPEndPoint(connection.RemoteIpAddress!, connection.RemotePort)) is { } reason)
+        if (access.WhyRefused(server, new IPEndPoint(connection.RemoteIpAddress!, connection.RemotePort)) is { } reason)
         {
             throw new Problem(403, reason);
         }
@@ -24,15 +24,15 @@ internal sealed class RequestGuard(Hub hub)
         bool isLocal = host.Equals("localhost", StringComparison.OrdinalIgnoreCase) || (IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address));
 
         // Without TLS nothing names the gateway. A web page that points its own name here still has no password.
-        bool takesAnyName = hub.Options is { AllowsPlaintext: true, Users: not null };
+        bool takesAnyName = options is { AllowsPlaintext: true, Users: not null };
         if (!isLocal && !takesAnyName
-            && !(Uri.CheckHostName(host) != UriHostNameType.Unknown && hub.Access.Certificate?.TargetCertificate.MatchesHostname(host) == true))
+            && !(Uri.CheckHostName(host) != UriHostNameType.Unknown && access.Certificate?.TargetCertificate.MatchesHostname(host) == true))
         {
             throw new Problem(403, "The Host header must name a loopback address, localhost, or a name in the gateway's certificate.");
         }
 
         string? origin = http.Request.Headers.Origin;
-        if (origin is not null && hub.Options.AllowedOrigins.Contains(origin, StringComparer.OrdinalIgnoreCase))
+        if (origin is not null && options.AllowedOrigins.Contains(origin, StringComparer.OrdinalIgnoreCase))
         {
             IHeaderDictionary headers = http.Response.Headers;
             (headers.AccessControlAllowOrigin, headers.AccessControlAllowCredentials, headers.Vary) = (origin, "true", "Origin");
@@ -55,7 +55,7 @@ internal sealed class RequestGuard(Hub hub)
         byte[] pair = http.Request.Headers.Authorization.ToString().Split(' ') is [var scheme, var text]
             && scheme.Equals("Basic", StringComparison.OrdinalIgnoreCase) && System.Buffers.Text.Base64.IsValid(text) ? Convert.FromBase64String(text) : [];
         int colon = Array.IndexOf(pair, (byte)':');
-        if (await hub.Access.AuthenticateAsync(colon < 0 ? null : Encoding.UTF8.GetString(pair, 0, colon), pair[(colon + 1)..], http.RequestAborted) is { } user)
+        if (await access.AuthenticateAsync(colon < 0 ? null : Encoding.UTF8.GetString(pair, 0, colon), pair[(colon + 1)..], http.RequestAborted) is { } user)
         {
             return user;
         }

@@ -13,7 +13,6 @@ namespace Bft.Gateway;
 internal static class Requests
 {
     private static readonly TimeSpan TimeMax = TimeSpan.FromMinutes(10);
-    private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>A misspelled parameter would otherwise be ignored in silence.</summary>
     public static void Allow(this HttpRequest request, params string[] parameters)
@@ -76,43 +75,6 @@ internal static class Requests
         return Encoding.UTF8.GetByteCount(id) <= Envelope.IdBytesMax
             ? id
             : throw new Problem(400, $"The Idempotency-Key is too long. With the user's name and a colon, it may have {Envelope.IdBytesMax} bytes.");
-    }
-
-    /// <summary>
-    /// Receives the body for as long as it makes progress. A large one waits for memory, which it keeps until the
-    /// answer.
-    /// </summary>
-    /// <remarks>The server refuses a body above its limit, by the declared length if there is one.</remarks>
-    public static Task<byte[]> BodyAsync(this HttpRequest request, Hub hub)
-    {
-        UploadBudget.Upload upload = new(hub.Uploads);
-        request.HttpContext.Response.RegisterForDispose(upload);
-        return request.BodyAsync(hub, upload);
-    }
-
-    public static async Task<byte[]> BodyAsync(this HttpRequest request, Hub hub, UploadBudget.Upload upload)
-    {
-        HttpContext http = request.HttpContext;
-        using CancellationTokenSource stall = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, hub.Stopping);
-        using MemoryStream body = new();
-        byte[] part = new byte[Math.Clamp(request.ContentLength ?? int.MaxValue, 1, Limits.GuaranteedBytes)];
-        try
-        {
-            stall.CancelAfter(StallTimeout);
-            for (int read; (read = await request.Body.ReadAsync(part, stall.Token)) > 0; stall.CancelAfter(StallTimeout))
-            {
-                await body.WriteAsync(part.AsMemory(0, read), CancellationToken.None);
-                stall.CancelAfter(System.Threading.Timeout.InfiniteTimeSpan);
-                await upload.OnReceivedAsync(body.Length, stall.Token);
-            }
-        }
-        catch (OperationCanceledException) when (!http.RequestAborted.IsCancellationRequested)
-        {
-            throw new Problem(503,
-                "The body made no progress for 30 s, or the gateway is stopping. Nothing was done, so try again.");
-        }
-
-        return body.ToArray();
     }
 
     public static Message Message(this HttpRequest request, byte[] body) => new(body)

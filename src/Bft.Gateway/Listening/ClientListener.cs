@@ -7,51 +7,49 @@ using System.Security.Authentication;
 namespace Bft.Gateway;
 
 /// <summary>Accepts the connections of one protocol over TCP and TLS.</summary>
-internal sealed class ClientListener : IDisposable
+internal sealed class ClientListener(
+    Socket listening, string protocol, int connectionsMax, Func<Transport, Task> serve, Access access, RunLifetime lifetime,
+    Monitoring monitoring, TimeProvider time) : IListener
 {
     private const int BufferBytes = 16 * 1024;
 
-    private readonly Hub _hub;
-    private readonly string _protocol;
-    private readonly Func<Transport, Task> _serve;
-    private readonly Socket _socket;
-    private readonly int _connectionsMax;
     private readonly Signal _closed = new();
+    private Task _accepting = Task.CompletedTask;
     private int _connections;
 
-    /// <exception cref="IOException">The address is taken, or is not this machine's.</exception>
-    public ClientListener(Hub hub, string protocol, IPEndPoint address, int connectionsMax, Func<Transport, Task> serve)
+    public string Url { get; } = $"{protocol.ToLowerInvariant()}{(access.Certificate is null ? "" : "s")}://{listening.LocalEndPoint}";
+
+    public void Start() => _accepting = lifetime.Run(AcceptAsync);
+
+    public Task StopAsync(CancellationToken cancellationToken) => _accepting.WaitAsync(cancellationToken);
+
+    public ValueTask DisposeAsync()
     {
-        (_hub, _protocol, _serve, _connectionsMax, _socket) = (hub, protocol, serve, connectionsMax, Sockets.Listen(address));
-        Address = $"{protocol.ToLowerInvariant()}{(hub.Access.Certificate is null ? "" : "s")}://{_socket.LocalEndPoint}";
+        listening.Dispose();
+        return ValueTask.CompletedTask;
     }
 
-    /// <summary>Where it listens, as a URL.</summary>
-    public string Address { get; }
-
     /// <summary>Accepts until the gateway stops, and then waits for the connections to end.</summary>
-    public async Task RunAsync()
+    private async Task AcceptAsync()
     {
-        while (await Sockets.AcceptAsync(_socket, _hub.Stopping) is { } accepted)
+        while (await Sockets.AcceptAsync(listening, lifetime.Stopping) is { } accepted)
         {
             Interlocked.Increment(ref _connections);
-            _ = _hub.Run(() => ServeAsync(accepted));
+            _ = lifetime.Run(() => ServeAsync(accepted));
 
             // Those that are being refused need descriptors too, so further ones wait in the kernel.
-            while (Volatile.Read(ref _connections) > _connectionsMax)
+            while (Volatile.Read(ref _connections) > connectionsMax)
             {
                 await _closed.WaitAsync(CancellationToken.None);
             }
         }
 
-        _socket.Dispose();
+        listening.Dispose();
         while (Volatile.Read(ref _connections) > 0)
         {
             await _closed.WaitAsync(CancellationToken.None);
         }
     }
-
-    public void Dispose() => _socket.Dispose();
 
     private static bool HasInput(Socket socket)
     {
@@ -65,13 +63,13 @@ internal sealed class ClientListener : IDisposable
         string address = $"{socket.RemoteEndPoint}";
         try
         {
-            if (Volatile.Read(ref _connections) > _connectionsMax)
+            if (Volatile.Read(ref _connections) > connectionsMax)
             {
                 throw new AuthenticationException(
-                    $"The gateway has {_connectionsMax} {_protocol} connections. Raise --limit connections.");
+                    $"The gateway has {connectionsMax} {protocol} connections. Raise --limit connections.");
             }
 
-            if (_hub.Access.WhyRefused((IPEndPoint)socket.LocalEndPoint!, (IPEndPoint)socket.RemoteEndPoint!) is { } reason)
+            if (access.WhyRefused((IPEndPoint)socket.LocalEndPoint!, (IPEndPoint)socket.RemoteEndPoint!) is { } reason)
             {
                 throw new AuthenticationException(reason);
             }
@@ -81,7 +79,7 @@ internal sealed class ClientListener : IDisposable
             PipeWriter output = PipeWriter.Create(stream, new(minimumBufferSize: BufferBytes, leaveOpen: true));
 
             // Only Linux goes on reading what it has received after a shutdown.
-            await _serve(new(input, output, address)
+            await serve(new(input, output, address)
             {
                 HasInput = () => HasInput(socket),
                 StopInput = OperatingSystem.IsLinux()
@@ -92,7 +90,7 @@ internal sealed class ClientListener : IDisposable
         }
         catch (AuthenticationException error)
         {
-            _hub.Monitoring.OnRefused(address, error.GetBaseException().Message);
+            monitoring.OnRefused(address, error.GetBaseException().Message);
         }
         catch (Exception error) when (error is IOException or SocketException or OperationCanceledException)
         {
@@ -100,7 +98,7 @@ internal sealed class ClientListener : IDisposable
         }
         catch (Exception error)
         {
-            _hub.Monitoring.Log.Defect(error);
+            monitoring.Log.Defect(error);
         }
         finally
         {
@@ -113,7 +111,7 @@ internal sealed class ClientListener : IDisposable
     private async Task<Stream> OpenAsync(Socket socket)
     {
         NetworkStream plain = new(socket, ownsSocket: true);
-        if (_hub.Access.Certificate is not { } certificate)
+        if (access.Certificate is not { } certificate)
         {
             return plain;
         }
@@ -121,8 +119,7 @@ internal sealed class ClientListener : IDisposable
         SslStream secure = new(plain);
         try
         {
-            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(_hub.Stopping);
-            limit.CancelAfter(Transport.ConnectTimeout);
+            using CancellationTokenSource limit = time.StartTimeout(Transport.ConnectTimeout, lifetime.Stopping);
             await secure.AuthenticateAsServerAsync(new() { ServerCertificateContext = certificate }, limit.Token);
             return secure;
         }

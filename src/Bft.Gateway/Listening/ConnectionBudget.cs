@@ -2,36 +2,28 @@ using Bft.ServiceDefaults;
 
 namespace Bft.Gateway;
 
-/// <summary>Lowers the limit on connections until it fits the process's file descriptors.</summary>
+/// <summary>The limit on the connections of each address, lowered until it fits the process's file descriptors.</summary>
 /// <remarks>A gateway that runs out of them can neither save its state nor open a publisher.</remarks>
-internal static class ConnectionBudget
+/// <param name="Descriptors">How many files the process may open.</param>
+/// <param name="Lasting">The limit for each protocol whose clients stay connected, or 0 if none listens.</param>
+/// <param name="Brief">The limit for each protocol that answers single requests, or 0 if none listens.</param>
+internal sealed record ConnectionBudget(long Descriptors, int Lasting, int Brief)
 {
     private const int ForAssemblies = 256;
     private const int ForEachPublisher = 6;
     private const int ConnectionsMin = 16;
 
-    /// <summary>Returns how many connections each listener may have.</summary>
-    public static (int Mqtt, int Http, int Amqp) Of(Hub hub, SystemLimits system)
+    public static ConnectionBudget Of(IReadOnlyList<ProtocolEntry> protocols, Limits limits, int publishers, SystemLimits system)
     {
-        GatewayOptions options = hub.Options;
-        long free = system.Descriptors - system.DescriptorsInUse - ForAssemblies - (ForEachPublisher * hub.CallsForTopics);
-        int wanted = options.Limits.Connections;
-        long lasting = (options.Mqtt is null ? 0 : 1) + (options.Amqp is null ? 0 : 1);
-        int http = options.Http is null ? 0 : Fit(lasting == 0 ? free : Math.Max(free / 4, free - (lasting * wanted)));
-        int mqtt = options.Mqtt is null ? 0 : Fit((free - http) / lasting);
-        int amqp = options.Amqp is null ? 0 : Fit((free - http) / lasting);
-        if ((mqtt > 0 && mqtt < wanted) || (http > 0 && http < wanted))
-        {
-            hub.Monitoring.Log.ConnectionsLowered(system.Descriptors, mqtt, http);
-        }
+        long free = system.Descriptors - system.DescriptorsInUse - ForAssemblies - (ForEachPublisher * publishers);
+        long lasting = protocols.Count(protocol => protocol is { Address: not null, HasLastingConnections: true });
+        long brief = protocols.Count(protocol => protocol is { Address: not null, HasLastingConnections: false });
 
-        if (amqp > 0 && amqp < wanted)
-        {
-            hub.Monitoring.Log.AmqpConnectionsLowered(system.Descriptors, amqp);
-        }
+        // The brief connections get what the lasting ones leave, and at least a quarter.
+        int forBrief = Share(lasting == 0 ? free : Math.Max(free / 4, free - (lasting * limits.Connections)), brief);
+        return new(system.Descriptors, Share(free - (brief * forBrief), lasting), forBrief);
 
-        return (mqtt, http, amqp);
-
-        int Fit(long descriptors) => (int)Math.Min(wanted, Math.Max(descriptors, ConnectionsMin));
+        int Share(long descriptors, long addresses) =>
+            addresses == 0 ? 0 : (int)Math.Min(limits.Connections, Math.Max(descriptors / addresses, ConnectionsMin));
     }
 }

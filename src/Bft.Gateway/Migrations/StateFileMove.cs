@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Bft.Client;
 using Bft.Configuration;
+using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Storage;
 using Microsoft.Extensions.Logging;
@@ -21,18 +22,24 @@ internal sealed class StateFileMove
     private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(10);
     private static readonly string[] KindsOfClients = [MqttSession.Kind.Name, NamedCursors.Kind.Name, RetainedStore.Kind.Name];
 
-    private readonly GatewayProcess _process;
+    private readonly BftClient _client;
+    private readonly GatewayOptions _options;
+    private readonly Monitoring _monitoring;
+    private readonly long _place;
     private readonly string _folder;
     private readonly Topic _topic;
     private readonly Dictionary<string, byte[]> _values; // under their keys in the topic; bound: the files
     private readonly string _movedKey;
     private readonly bool _isMarked;
 
-    private StateFileMove(GatewayProcess process, string folder)
+    private StateFileMove(MessageBus bus, GatewayOptions options, Monitoring monitoring, long place, string folder)
     {
-        _process = process;
+        _client = bus.Client;
+        _options = options;
+        _monitoring = monitoring;
+        _place = place;
         _folder = folder;
-        _topic = StateTopic.TopicOf(Client, BuiltInTopics.Gateway);
+        _topic = StateTopic.TopicOf(_client, BuiltInTopics.Gateway);
         _isMarked = File.Exists(Path.Combine(folder, MarkName));
         string path = Path.Combine(folder, StateLog.Name);
         Dictionary<string, byte[]> values = !_isMarked && File.Exists(path) ? StateLog.Read(path, Log) : new(StringComparer.Ordinal);
@@ -45,32 +52,31 @@ internal sealed class StateFileMove
             older.AddClients();
         }
 
-        older.AddTopics(new NameMap(process.Options.Topics, process.Options.Root));
-        DecryptedMessages.Encrypt(values, process.Bus, Log);
+        older.AddTopics(new NameMap(options.Topics, options.Root));
+        DecryptedMessages.Encrypt(values, bus, Log);
         _values = values.ToDictionary(pair => TopicStore.JsonPrefix + pair.Key, pair => pair.Value, StringComparer.Ordinal);
     }
 
-    private BftClient Client => _process.Bus.Client;
-
-    private ILogger Log => _process.Monitoring.Log;
+    private ILogger Log => _monitoring.Log;
 
     /// <summary>Returns when the folder has no state any more, or the token is cancelled.</summary>
     /// <exception cref="GatewayException">The topic holds another state that clients rely on, or a damaged one.</exception>
-    public static async Task RunAsync(GatewayProcess process, string folder, CancellationToken cancellationToken)
+    public static async Task RunAsync(
+        MessageBus bus, GatewayOptions options, Monitoring monitoring, long place, string folder, CancellationToken cancellationToken)
     {
         string[] files = [.. Directory.GetFiles(folder, StateLog.Name), .. Version1Files.In(folder)];
-        if (files.Length == 0 || process.Options.IsOnlyPublic)
+        if (files.Length == 0 || options.IsOnlyPublic)
         {
             return;
         }
 
-        StateFileMove move = new(process, folder);
+        StateFileMove move = new(bus, options, monitoring, place, folder);
         try
         {
             while (await move.IsDueAsync(cancellationToken) && !await move.TryWriteAsync(cancellationToken))
             {
                 // Two processes that both have a state to move must not displace each other for ever.
-                await Task.Delay(RetryMax * Random.Shared.NextDouble(), process.Options.Time, cancellationToken);
+                await Task.Delay(RetryMax * Random.Shared.NextDouble(), options.Time, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -93,9 +99,9 @@ internal sealed class StateFileMove
         try
         {
             await Retries.RunAsync(
-                async token => saved = (await new StateReader(Client, _topic).LoadAsync(Task.CompletedTask, token)).Restore(),
-                error => _process.Monitoring.OnStateTopicFailed(_topic, error.Message),
-                _process.Options.Time,
+                async token => saved = (await new StateReader(_client, _topic).LoadAsync(Task.CompletedTask, token)).Restore(),
+                error => _monitoring.OnStateTopicFailed(_topic, error.Message),
+                _options.Time,
                 cancellationToken);
         }
         catch (FormatException error)
@@ -110,13 +116,12 @@ internal sealed class StateFileMove
     private async Task<bool> TryWriteAsync(CancellationToken cancellationToken)
     {
         Log.MovingState(_folder, _topic.Name);
-        StateLock stateLock = new();
-        await using StateTopic topic = new(_process, stateLock, isStandby: false);
+        await using StateTopic topic = new(_client, _monitoring, _options.Time, _place, isStandby: false, lastRun: null);
         try
         {
             await topic.TakeOverAsync(cancellationToken);
             cancellationToken.ThrowIfCancellationRequested();
-            await stateLock.Locked(() => Commit(topic)).WaitAsync(cancellationToken);
+            await topic.StateLock.Locked(() => Commit(topic)).WaitAsync(cancellationToken);
         }
         catch (Exception error) when (error is RunEndedException or IOException)
         {
@@ -164,7 +169,7 @@ internal sealed class StateFileMove
             return changes;
         }
 
-        if (HasClients(saved) && !_process.Options.ReplacesState)
+        if (HasClients(saved) && !_options.ReplacesState)
         {
             throw new GatewayException(
                 $"{_folder} holds sessions, cursors or retained messages of an earlier release, and the topic '{_topic}' "

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Text;
+using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -11,7 +12,8 @@ using MQTTnet.Protocol;
 namespace Bft.Gateway;
 
 /// <summary>Turns MQTT messages into Bft's and back. Properties travel as headers.</summary>
-internal sealed class MessageMap(Hub hub)
+internal sealed class MessageMap(
+    BftClient client, NameMap names, TopicWriter writer, GatewayOptions options, Monitoring monitoring, TimeProvider time)
 {
     public const string OriginHeader = "mqtt-origin";
     private const string QosHeader = "mqtt-qos";
@@ -22,11 +24,11 @@ internal sealed class MessageMap(Hub hub)
     private const string IdHeader = "bft-id";
     private const string PublisherProperty = "bft-publisher";
 
-    private readonly BodyBuilder _judge = new(hub.Client.Cluster.Limits);
+    private readonly BodyBuilder _judge = new(client.Cluster.Limits);
     private readonly ConditionalWeakTable<string, MqttUserProperty> _publishers = [];
 
     /// <summary>Whether there are MQTT clients to whom a loss would matter.</summary>
-    public bool IsInUse { get; set; } = hub.Options.Mqtt is not null;
+    public bool IsInUse { get; set; } = options.Mqtt is not null;
 
     /// <summary>A message that does not say otherwise, such as one from the library, counts as QoS 1.</summary>
     public static int QosOf(Entry entry) => entry.Header(QosHeader).Span is [(byte)'0' or (byte)'2'] digit ? digit[0] - '0' : 1;
@@ -39,19 +41,19 @@ internal sealed class MessageMap(Hub hub)
     /// <exception cref="MqttRefusal">The message cannot be published.</exception>
     public Publication? ToPublication(MqttPublishPacket packet, User user, byte[]? origin, MessageHeader? mark = null)
     {
-        (Topic Topic, string Subject)? target = hub.Names.Resolve(packet.Topic);
-        if (target is not var (topic, subject) || !user.MayPublish(topic) || !hub.Writer.MayPublish(topic))
+        (Topic Topic, string Subject)? target = names.Resolve(packet.Topic);
+        if (target is not var (topic, subject) || !user.MayPublish(topic) || !writer.MayPublish(topic))
         {
             // Mosquitto's bridges report here unless they are told not to, and do not connect if that is refused.
             if (packet.Topic.Split('/') is ["$SYS", "broker", "connection", _, .., "state"])
             {
-                hub.Monitoring.OnIgnored(packet.Topic);
+                monitoring.OnIgnored(packet.Topic);
                 return null;
             }
 
             throw target is var (refused, _)
                 ? new MqttRefusal(Reason.NotAuthorized, $"The user or the gateway's key may not publish in the topic '{refused}'.")
-                : packet.Topic is [.. var start, '/'] && hub.Names.Resolve(start) is not null
+                : packet.Topic is [.. var start, '/'] && names.Resolve(start) is not null
                 ? new MqttRefusal(Reason.InvalidName, $"The name '{packet.Topic}' has an empty subject. Leave out the last slash.")
                 : new MqttRefusal(Reason.InvalidName, $"The name '{packet.Topic}' belongs to no topic of this gateway. "
                     + "Start the gateway with --topic or --root for it.");
@@ -87,12 +89,12 @@ internal sealed class MessageMap(Hub hub)
         bool expires = packet.MessageExpiryInterval > 0;
         if (id is not null || expires || packet.Retain)
         {
-            DateTimeOffset? end = expires ? hub.Time.GetUtcNow().AddSeconds(packet.MessageExpiryInterval) : null;
+            DateTimeOffset? end = expires ? time.GetUtcNow().AddSeconds(packet.MessageExpiryInterval) : null;
             message = id is not null && Encoding.UTF8.GetByteCount(id) is 0 or > Envelope.IdBytesMax
                 ? throw new MqttRefusal(
                     Reason.ImplementationSpecific,
                     $"The property {IdHeader} must have 1 to {Envelope.IdBytesMax} bytes, with the user's name and a colon.")
-                : new Envelope { Id = id, Time = hub.Writer.TimeFor(topic, subject, packet.Retain), Expires = end }.Wrap(message);
+                : new Envelope { Id = id, Time = writer.TimeFor(topic, subject, packet.Retain), Expires = end }.Wrap(message);
         }
 
         return _judge.WhyIllegal(message) is { } problem
@@ -113,7 +115,7 @@ internal sealed class MessageMap(Hub hub)
     {
         // A routing key may have any character. An AMQP message is lost to nobody unless MQTT would deliver or retain it.
         Entry whole = entry.Large?.Manifest is null ? entry : entry.WithBody(default);
-        if (entry.IsHidden(hub.Time) || !IsInUse
+        if (entry.IsHidden(time) || !IsInUse
             || (!hasSubscribers && whole.FindHeader(Entry.RoutingKeyHeader) is not null && !entry.IsRetained))
         {
             return;
@@ -122,15 +124,15 @@ internal sealed class MessageMap(Hub hub)
         if (entry.Name is null)
         {
             string why = entry.Error ?? "its subject has a wildcard or a control character, or makes a name of another topic";
-            hub.Monitoring.OnDropped(feed.Topic, $"MQTT cannot carry {entry.Position} ({why}).");
+            monitoring.OnDropped(feed.Topic, $"MQTT cannot carry {entry.Position} ({why}).");
         }
         else if (entry.Message.Headers?.FirstOrDefault(IsLeftOut) is { Name: { } name })
         {
-            hub.Monitoring.OnLeftOut("MQTT", feed.Topic, entry.Position, $"header '{name}'");
+            monitoring.OnLeftOut("MQTT", feed.Topic, entry.Position, $"header '{name}'");
         }
         else if (!NameMap.IsText(entry.Message.ContentType))
         {
-            hub.Monitoring.OnLeftOut("MQTT", feed.Topic, entry.Position, "content type");
+            monitoring.OnLeftOut("MQTT", feed.Topic, entry.Position, "content type");
         }
     }
 
@@ -159,16 +161,16 @@ internal sealed class MessageMap(Hub hub)
             is { Name: not null, Value: { Length: <= ushort.MaxValue } data } ? data.ToArray() : null;
         packet.PayloadFormatIndicator = entry.Header(Utf8Header).IsEmpty ? MqttPayloadFormatIndicator.Unspecified : MqttPayloadFormatIndicator.CharacterData;
         packet.MessageExpiryInterval = entry.Envelope.Expires is { } end
-            ? (uint)Math.Clamp(Math.Ceiling((end - hub.Time.GetUtcNow()).TotalSeconds), 1, uint.MaxValue) : 0;
+            ? (uint)Math.Clamp(Math.Ceiling((end - time.GetUtcNow()).TotalSeconds), 1, uint.MaxValue) : 0;
         bool isCloudEvent = !entry.Header($"{CloudEventPrefix}specversion").IsEmpty;
         packet.UserProperties = [.. (entry.Message.Headers ?? [])
             .Where(header => (header.Name == IdHeader || !Entry.IsReserved(header.Name)) && IsCarried(header))
             .Select(header => isCloudEvent ? FromHttpBinding(header) : header)
             .Select(header => new MqttUserProperty(header.Name, header.Value))];
-        if (mayNamePublisher && hub.Options.HasPublisherProperty)
+        if (mayNamePublisher && options.HasPublisherProperty)
         {
-            packet.UserProperties.Add(hub.Client.Cluster.NameOf(entry.Publisher) is { } client
-                ? _publishers.GetValue(client, static client => PublisherOf(client))
+            packet.UserProperties.Add(client.Cluster.NameOf(entry.Publisher) is { } sender
+                ? _publishers.GetValue(sender, static known => PublisherOf(known))
                 : PublisherOf(entry.Publisher.ToString()));
         }
 

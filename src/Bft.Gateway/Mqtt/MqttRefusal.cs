@@ -1,3 +1,6 @@
+using Bft.Client;
+using Bft.Protocol.Model;
+
 namespace Bft.Gateway;
 
 /// <summary>The reason codes of MQTT 5 (section 2.4) with which the gateway refuses something.</summary>
@@ -30,4 +33,24 @@ internal sealed class MqttRefusal(Reason reason, string message) : Exception(mes
     public static MqttRefusal TakenOver => new(Reason.TakenOver, "Another connection has used the same client identifier.");
 
     public Reason Reason => reason;
+
+    /// <summary>The message in a form that a packet can carry.</summary>
+    public string Text => PlainText.Escape(Message[..Math.Min(Message.Length, 400)]);
+
+    /// <summary>Without a quorum, a connection must not wait for its state for ever, because it reads nothing meanwhile.</summary>
+    public static async Task UnlessSavedAsync(Task saved, Reason otherwise, TimeProvider time, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await saved.WaitAsync(Transport.StallTimeout, time, cancellationToken);
+        }
+        catch (TimeoutException)
+        {
+            throw new MqttRefusal(otherwise, "The session's state cannot be saved or read, because too few witnesses answer.");
+        }
+        catch (Exception error) when (error is IOException or BftException)
+        {
+            throw new MqttRefusal(otherwise, error.Message);
+        }
+    }
 }

@@ -21,6 +21,8 @@ internal interface ISaved
 /// <param name="log">Is told of values that cannot be loaded.</param>
 internal abstract class StateStore(StateLock? stateLock, ILogger log)
 {
+    public const string NoRoom = "The gateway's own topic has no room for more state.";
+
     private readonly Queue<(long Commit, TaskCompletionSource Done)> _waiting = new(); // bound: one for each commit under way
     private HashSet<ISaved> _changed = []; // bound: the things that are saved
     private ILookup<string, KeyValuePair<string, ReadOnlyMemory<byte>>>? _loaded;

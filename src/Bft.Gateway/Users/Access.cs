@@ -88,7 +88,7 @@ internal sealed class Access
     }
 
     /// <summary>Reads the files again before the gateway listens. A standby has not looked at them while it waited.</summary>
-    public void CatchUp()
+    public void ReloadBeforeServing()
     {
         // The watch reports a change only at its second look, and a removed user could log in until then.
         if (_options.Secrets?.Differs == true)

@@ -31,11 +31,6 @@ internal sealed record User(string Name, IReadOnlyList<string> Publish, IReadOnl
     public bool MayReadWhole(string topic) =>
         Covers(Read, Intersect([$"{LetterSources.Prefix}*"], topic).Any() ? "*" : topic);
 
-    /// <summary>Tells whether a message is a dead letter whose job the patterns do not cover, or may not.</summary>
-    public static bool Withholds(IReadOnlyList<string> read, Entry entry) =>
-        LetterSources.AppliesTo(entry.Topic) && !Covers(read, "*")
-        && (entry.Error is not null || LetterSources.Of(entry.Message).Any(source => !Covers(read, source.Topic.Name)));
-
     /// <summary>Returns the patterns that have no topic in common with these topics and patterns.</summary>
     public static List<string> Unmatched(IReadOnlyList<string> patterns, IReadOnlyList<string> topics) =>
         [.. patterns.Where(pattern => !topics.Any(topic => Intersect([pattern], topic).Any()))];

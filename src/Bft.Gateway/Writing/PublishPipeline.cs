@@ -9,20 +9,25 @@ internal sealed class PublishPipeline<TAck>
 {
     private readonly Channel<Item> _accepted = Channel.CreateUnbounded<Item>(new() { SingleReader = true }); // bound: HasRoom
     private readonly Channel<Item> _sent = Channel.CreateUnbounded<Item>(new() { SingleReader = true }); // bound: HasRoom
-    private readonly Hub _hub;
+    private readonly TopicWriter _writer;
+    private readonly Monitoring _monitoring;
     private readonly Signal _room;
     private long _bytes;
 
-    /// <param name="hub">Counts the bytes of all connections.</param>
+    /// <param name="writer">Publishes, and counts the bytes of all connections.</param>
+    /// <param name="monitoring">Hears of messages that are given up.</param>
     /// <param name="predecessor">Completes when what must come before the first message has been handed to its publisher.</param>
     /// <param name="onDone">Acknowledges a message.</param>
     /// <param name="onFailed">Ends the connection. Nothing is acknowledged after it.</param>
     /// <param name="room">Is set whenever a message has left the pipeline.</param>
     /// <param name="cancellationToken">Gives up what is not certified.</param>
     public PublishPipeline(
-        Hub hub, Task predecessor, Action<TAck> onDone, Action<Exception> onFailed, Signal room, CancellationToken cancellationToken)
+        TopicWriter writer, Monitoring monitoring, Task predecessor, Action<TAck> onDone, Action<Exception> onFailed, Signal room,
+        CancellationToken cancellationToken)
     {
-        (_hub, _room) = (hub, room);
+        _writer = writer;
+        _monitoring = monitoring;
+        _room = room;
         Completion = Task.WhenAll(SubmitAsync(predecessor, cancellationToken), ReportAsync(onDone, onFailed, cancellationToken));
     }
 
@@ -34,7 +39,7 @@ internal sealed class PublishPipeline<TAck>
 
     public bool IsIdle => Volatile.Read(ref _bytes) == 0;
 
-    public bool HasRoom => Volatile.Read(ref _bytes) < _hub.PublishShare;
+    public bool HasRoom => Volatile.Read(ref _bytes) < _writer.ConnectionShare;
 
     public void Add(Item item)
     {
@@ -50,7 +55,7 @@ internal sealed class PublishPipeline<TAck>
     private void Count(long bytes)
     {
         Interlocked.Add(ref _bytes, bytes);
-        _hub.CountPublishBytes(bytes);
+        _writer.CountBytes(bytes);
     }
 
     private async Task SubmitAsync(Task predecessor, CancellationToken cancellationToken)
@@ -64,7 +69,7 @@ internal sealed class PublishPipeline<TAck>
                 {
                     await predecessor.WaitAsync(cancellationToken);
                     await item.Prepared.WaitAsync(cancellationToken);
-                    PublishTicket ticket = await _hub.Writer.SendAsync(publication, cancellationToken);
+                    PublishTicket ticket = await _writer.SendAsync(publication, cancellationToken);
                     (item.Certified, item.Index) = (ticket.Certified, ticket.Position);
                     item.Publication = publication with { Message = default };
                 }
@@ -106,7 +111,7 @@ internal sealed class PublishPipeline<TAck>
             }
             else if (item.Publication is { } lost && item.Certified?.IsCompletedSuccessfully != true)
             {
-                _hub.Monitoring.OnDropped(lost.Topic, "its connection ended before it was certified, and it may never be.");
+                _monitoring.OnDropped(lost.Topic, "its connection ended before it was certified, and it may never be.");
             }
 
             // The pipeline must not look idle before the last acknowledgement is on its way.
@@ -120,7 +125,7 @@ internal sealed class PublishPipeline<TAck>
         await (item.Original?.WaitAsync(cancellationToken) ?? Task.CompletedTask);
         if (item.Certified is { } certified)
         {
-            _hub.Writer.OnCertified(await certified.WaitAsync(cancellationToken));
+            _writer.OnCertified(await certified.WaitAsync(cancellationToken));
             Topics.Add(item.Publication!.Topic.Name);
         }
     }

@@ -14,18 +14,46 @@ internal sealed record Publication(Topic Topic, Message Message)
 }
 
 /// <summary>Publishes for all clients, and sees to it that they can read what they wrote. Thread-safe.</summary>
-internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
+internal sealed class TopicWriter(
+    BftClient client, TopicSet feeds, TopicSource source, RetainedStore retained, NameMap names, StateLock stateLock,
+    Monitoring monitoring, TimeProvider time) : IAsyncDisposable
 {
     private const int FailureMs = 10_000;
 
+    private readonly PublisherPool _publishers = new(client, ReceiptRule.ForUsers(GatewayOptions.Publishing), source.CallsForTopics);
     private volatile CertifiedBatch? _last;
+    private long _uncertifiedBytes;
     private long _failingUntil;
 
     /// <summary>
     /// Whether a publisher's journal has failed lately. That wears off, because a gateway that is not ready gets no new
     /// try.
     /// </summary>
-    public bool IsDiskFailing => hub.Time.MonotonicMs < Volatile.Read(ref _failingUntil);
+    public bool IsDiskFailing => time.MonotonicMs < Volatile.Read(ref _failingUntil);
+
+    public int PublishersMax { get; } = source.CallsForTopics;
+
+    /// <summary>A connection's share shrinks with the free memory, so that some is always left for the others.</summary>
+    public long ConnectionShare =>
+        Math.Clamp((Limits.PublishBytes - Volatile.Read(ref _uncertifiedBytes)) / 4, Limits.GuaranteedBytes, Limits.InFlightBytes);
+
+    /// <summary>A large message exceeds any share, so it must wait until the memory of all connections has room.</summary>
+    public bool HasRoomForLarge => Volatile.Read(ref _uncertifiedBytes) < Limits.PublishBytes;
+
+    /// <summary>Counts the bytes of all clients that wait for a certificate.</summary>
+    public void CountBytes(long change) => Interlocked.Add(ref _uncertifiedBytes, change);
+
+    /// <summary>Opens a topic's publisher, which finishes what earlier runs have left with one witness (P7).</summary>
+    public Task OpenAsync(Topic topic, CancellationToken cancellationToken) => _publishers.OpenAsync(topic, cancellationToken);
+
+    /// <summary>Opens as many publishers as fit, so that the first messages need not wait. One that fails opens later.</summary>
+    public async Task OpenAheadAsync(IEnumerable<Topic> topics) =>
+        await Task.WhenAll(topics.Where(MayPublish).Take(PublishersMax).Select(topic => OpenAsync(topic, CancellationToken.None)))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    public void CloseIdle(TimeSpan idleTime) => _publishers.CloseIdle(idleTime);
+
+    public ValueTask DisposeAsync() => _publishers.DisposeAsync();
 
     /// <summary>Notes why a message was not published, and returns whether the disk is the cause.</summary>
     public bool OnFailed(Exception error)
@@ -33,7 +61,7 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
         bool isDisk = error is DiskException || (error.InnerException is { } cause && OnFailed(cause));
         if (isDisk)
         {
-            Volatile.Write(ref _failingUntil, hub.Time.MonotonicMs + FailureMs);
+            Volatile.Write(ref _failingUntil, time.MonotonicMs + FailureMs);
         }
 
         return isDisk;
@@ -41,39 +69,39 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
 
     /// <summary>Tells whether the gateway serves a topic, and its key may publish in it.</summary>
     public bool MayPublish(Topic topic) =>
-        hub.Names.Serves(topic) && !hub.IsOwn(topic) && hub.Client.Cluster.MayPublish(topic, hub.Client.Identity);
+        names.Serves(topic) && !client.IsOwn(topic) && client.Cluster.MayPublish(topic, client.Identity);
 
     /// <summary>Returns the time with which a message is published.</summary>
     public DateTimeOffset TimeFor(Topic topic, string subject, bool isRetained)
     {
-        if (!isRetained || hub.Names.NameOf(topic, subject) is not { } name)
+        if (!isRetained || names.NameOf(topic, subject) is not { } name)
         {
-            return hub.Time.GetUtcNow();
+            return time.GetUtcNow();
         }
 
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
-            return hub.Retained.TimeFor(topic, name);
+            return retained.TimeFor(topic, name);
         }
     }
 
     /// <inheritdoc cref="RetainedStore.HasRoomFor"/>
     public bool MayRetain(Publication publication)
     {
-        using (hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
-            return hub.Retained.HasRoomFor(publication.Topic, publication.Message);
+            return retained.HasRoomFor(publication.Topic, publication.Message);
         }
     }
 
     /// <summary>Returns a task that completes when the topic's feed will see what is published.</summary>
     /// <exception cref="TooManyTopicsException">The topic is new, and the gateway is at its limit.</exception>
-    public Task Prepare(Topic topic) => hub.StateLock.Locked(() => hub.Topics.Open(topic)?.Positioned ?? Task.CompletedTask);
+    public Task Prepare(Topic topic) => stateLock.Locked(() => feeds.Open(topic)?.Positioned ?? Task.CompletedTask);
 
     /// <summary>Hands a message to the publisher. Call <see cref="Prepare"/> before, and <see cref="OnCertified"/> after.</summary>
     public ValueTask<PublishTicket> SendAsync(Publication publication, CancellationToken cancellationToken) => publication.IsLarge
-        ? publishers.EnqueueLargeAsync(publication.Topic, publication.Message, cancellationToken)
-        : publishers.EnqueueAsync(publication.Topic, publication.Message, cancellationToken);
+        ? _publishers.EnqueueLargeAsync(publication.Topic, publication.Message, cancellationToken)
+        : _publishers.EnqueueAsync(publication.Topic, publication.Message, cancellationToken);
 
     /// <summary>Waits for the certificate. Only a message with a receipt takes a batch of its own (G5).</summary>
     public async Task<PublishedMessage> PublishAsync(Publication publication, bool hasReceipt, CancellationToken cancellationToken)
@@ -82,7 +110,7 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
         PublishedMessage published;
         if (hasReceipt)
         {
-            published = await publishers.PublishAsync(publication.Topic, publication.Message, cancellationToken);
+            published = await _publishers.PublishAsync(publication.Topic, publication.Message, cancellationToken);
         }
         else
         {
@@ -97,12 +125,12 @@ internal sealed class TopicWriter(Hub hub, PublisherPool publishers)
     /// <summary>Call it before the acknowledgement, so that a client that subscribes after that starts behind the message.</summary>
     public void OnCertified(CertifiedBatch batch)
     {
-        hub.Monitoring.OnPublished();
+        monitoring.OnPublished();
         if (_last != batch)
         {
-            using (hub.StateLock.Enter())
+            using (stateLock.Enter())
             {
-                hub.Topics.Find(batch.Header.Topic)?.OnPublished(batch);
+                feeds.Find(batch.Header.Topic)?.OnPublished(batch);
                 _last = batch;
             }
         }

@@ -2,6 +2,7 @@ using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Bft.Gateway.Tests;
@@ -22,31 +23,32 @@ public sealed class FeedReaderTests(GatewayCluster cluster)
         using Monitoring monitoring = new(NullLogger.Instance);
         using CancellationTokenSource stop = new(TimeSpan.FromMinutes(2));
         GatewayOptions options = new() { Topics = [topic], Log = TextWriter.Null };
-        GatewayProcess process = new(bus, options, monitoring, Place: 0);
-        TopicStore store = new(null, NullLogger.Instance);
-        using Hub hub = new(process, new StateLock(), store, null) { Stopping = stop.Token, Stopped = stop.Token };
-        TopicFeed feed = new(hub, topic, new Cursor(topic));
+        await using NoOwnTopic own = new(NullLogger.Instance);
+        using RunLifetime lifetime = new(options.Time, stop.Token);
+        await using ServiceProvider parts = RunParts.Build(bus, options, monitoring, new Access(options, monitoring.Log), own, lifetime);
+        TopicFeed feed = new(
+            parts.GetRequiredService<TopicSet>(), bus.Client, own.Store, own.StateLock, monitoring, new(), topic, new Cursor(topic));
         int wakes = 0, read = 0;
         FeedReader reader = new(feed, new Cursor(topic), () => wakes++, gap => Assert.Fail($"{gap} is no gap."));
 
         await using Subscription subscription = await bus.Client.SubscribeAsync(topic, new() { UntilEnd = true });
         await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(stop.Token))
         {
-            Entry[] entries = [.. Enumerable.Range(0, batch.Count).Select(i => Entry.Of(batch[i], bus, hub.Names))];
-            int before = hub.StateLock.Locked(() =>
+            Entry[] entries = [.. Enumerable.Range(0, batch.Count).Select(i => parts.GetRequiredService<EntryDecoder>().Decode(batch[i]))];
+            int before = own.StateLock.Locked(() =>
             {
                 feed.Add(batch, entries.AsSpan(..1));
                 feed.Recent.Reset(feed.Head);
                 return Read() + wakes;
             });
-            await LocalGateway.UntilAsync(() => hub.StateLock.Locked(() => read + wakes > before));
-            using (hub.StateLock.Enter())
+            await LocalGateway.UntilAsync(() => own.StateLock.Locked(() => read + wakes > before));
+            using (own.StateLock.Enter())
             {
                 Array.ForEach(entries[1..], entry => feed.Add(batch, [entry]));
             }
         }
 
-        await LocalGateway.UntilAsync(() => hub.StateLock.Locked(() => Read() >= 0 && reader.IsAtHead));
+        await LocalGateway.UntilAsync(() => own.StateLock.Locked(() => Read() >= 0 && reader.IsAtHead));
         Assert.Equal(10_000, read);
         await stop.CancelAsync();
 

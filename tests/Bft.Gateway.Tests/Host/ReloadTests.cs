@@ -156,7 +156,7 @@ public sealed class ReloadTests(GatewayCluster cluster) : IDisposable
         Access access = new(options, Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance);
         File.WriteAllText(path, $"users: [{{name: added, password: '{Hash("new")}'}}]");
 
-        access.CatchUp();
+        access.ReloadBeforeServing();
 
         Assert.Null(access.Find("removed"));
         Assert.NotNull(access.Find("added"));

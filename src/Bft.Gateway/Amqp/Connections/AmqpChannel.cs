@@ -89,7 +89,7 @@ internal sealed class AmqpChannel
             && _client.State.IsAbandoned && Transaction is null)
         {
             // The gateway has ended this client's queues early, and that must not cost the client its later messages.
-            _client.Hub.Monitoring.OnRefused(_client.Name, WireText.ToUnicode(error.ReplyText));
+            _client.LogRefusal(error);
             return true;
         }
         catch (AmqpException error) when (error.ClosesChannel)
@@ -101,7 +101,7 @@ internal sealed class AmqpChannel
             // Programs ask whether a queue exists by a declaration that fails, which is no refusal.
             if (error.Code != ReplyCode.NotFound || method is not (Method.QueueDeclare or Method.ExchangeDeclare))
             {
-                _client.Hub.Monitoring.OnRefused(_client.Name, WireText.ToUnicode(error.ReplyText));
+                _client.LogRefusal(error);
             }
 
             return true;

@@ -6,23 +6,43 @@ internal sealed class AmqpClient
 {
     private readonly Dictionary<ushort, AmqpChannel> _channels = []; // changes under the lock; bound: channel_max
     private readonly ushort _channelsMax;
+    private readonly AmqpClients _clients;
+    private readonly Access _access;
+    private readonly TopicWriter _writer;
+    private readonly IFencing _fencing;
+    private readonly StateStore _store;
+    private readonly Monitoring _monitoring;
 
     public AmqpClient(
-        AmqpBroker broker, HostFeed feed, Handshake handshake, FrameInput input, Outbox outbox, CancellationToken ended)
+        HostFeed feed, Handshake handshake, FrameInput input, Outbox outbox, Func<AmqpClient, PublishTracker> track, AmqpClients clients,
+        MessageMapping mapping, Access access, TopicWriter writer, IFencing fencing, StateStore store, StateLock stateLock,
+        Monitoring monitoring, CancellationToken ended)
     {
-        (Broker, Feed, Input, Ended) = (broker, feed, input, ended);
-        (User, Login, _channelsMax) = (handshake.User, handshake.Login, handshake.Channels);
+        _channelsMax = handshake.Channels;
+        _clients = clients;
+        _access = access;
+        _writer = writer;
+        _fencing = fencing;
+        _store = store;
+        _monitoring = monitoring;
+        Feed = feed;
+        Input = input;
+        Mapping = mapping;
+        StateLock = stateLock;
+        Ended = ended;
+        User = handshake.User;
+        Login = handshake.Login;
         State = new(feed.Host, outbox)
         {
             TakesCancel = handshake.Has("consumer_cancel_notify"),
             UpdatesPrefetch = handshake.UpdatesPrefetch,
         };
-        Tracker = new PublishTracker(this, takesBlocked: handshake.Has("connection.blocked"));
+        Tracker = track(this);
     }
 
-    public AmqpBroker Broker { get; }
+    public MessageMapping Mapping { get; }
 
-    public Hub Hub => Broker.Hub;
+    public StateLock StateLock { get; }
 
     public HostFeed Feed { get; }
 
@@ -51,12 +71,13 @@ internal sealed class AmqpClient
     /// <summary>The method that is being handled, for the error that may end it.</summary>
     public Method Current { get; set; }
 
+    public bool MayPublish => User.MayPublish(Feed.Topic) && _writer.MayPublish(Feed.Topic);
+
     public void Open()
     {
-        using (Hub.StateLock.Enter())
+        using (StateLock.Enter())
         {
-            Hub.Stopping.ThrowIfCancellationRequested();
-            Broker.Clients.Add(this);
+            _clients.Add(this);
             CheckRights();
         }
 
@@ -89,7 +110,7 @@ internal sealed class AmqpClient
         }
         else if (!await channel.OnFrameAsync(frame, arguments))
         {
-            Hub.StateLock.Locked(() => _channels.Remove(frame.Channel));
+            StateLock.Locked(() => _channels.Remove(frame.Channel));
         }
 
         return true;
@@ -98,7 +119,7 @@ internal sealed class AmqpClient
     /// <summary>Does something to the virtual host, and then lets its queues deliver.</summary>
     public void Change(Action change)
     {
-        using (Hub.StateLock.Enter())
+        using (StateLock.Enter())
         {
             try
             {
@@ -114,25 +135,33 @@ internal sealed class AmqpClient
     /// <summary>Keeps x-expires from deleting queues while the gateway makes this client wait.</summary>
     public async Task WhilePendingAsync(Func<PendingRequests.Request, Task> wait)
     {
-        PendingRequests.Request request = Hub.StateLock.Locked(() => Host.Pending.Begin(Host.Now));
+        PendingRequests.Request request = StateLock.Locked(() => Host.Pending.Begin(Host.Now));
         try
         {
             await wait(request);
         }
         finally
         {
-            using (Hub.StateLock.Enter())
+            using (StateLock.Enter())
             {
                 Host.Pending.End(request);
             }
         }
     }
 
+    public void LogRefusal(AmqpException error) => _monitoring.OnRefused(Name, WireText.ToUnicode(error.ReplyText));
+
+    public void LogIgnored(string queue, IEnumerable<string> arguments) =>
+        _monitoring.OnIgnoredArguments(WireText.ToUnicode(queue), arguments);
+
+    /// <summary>Hold the lock.</summary>
+    public void RequestCommit() => _store.Request();
+
     /// <summary>Waits until the changes that have asked for a commit so far will survive the gateway.</summary>
-    public Task WhenCommittedAsync() => Broker.State.WhenCommittedAsync(Ended);
+    public Task WhenCommittedAsync() => _fencing.WhenCommittedAsync(Ended);
 
     /// <summary>Also waits until it is sure that no newer run has begun to serve other declarations than this one's.</summary>
-    public Task WhenSafeAsync() => Broker.State.WhenSafeAsync(Ended);
+    public Task WhenSafeAsync() => _fencing.WhenSafeAsync(Ended);
 
     /// <exception cref="AmqpException">The user may not take messages from queues, or delete anything.</exception>
     public void RequireRead(bool needsMessages = false)
@@ -147,7 +176,7 @@ internal sealed class AmqpClient
     /// <summary>Ends the connection if its user is gone, or if it consumes without the right. Hold the lock.</summary>
     public void CheckRights()
     {
-        User? present = Hub.Access.Renew(User);
+        User? present = _access.Renew(User);
         User = present ?? User with { Publish = [], Read = [] };
         bool mayStay = State.ConsumerCount > 0
             ? User.MayReadWhole(Feed.Topic.Name) && Feed.MayRead
@@ -180,7 +209,7 @@ internal sealed class AmqpClient
 
     public void OnSent()
     {
-        using (Hub.StateLock.Enter())
+        using (StateLock.Enter())
         {
             State.OnSent();
         }
@@ -189,11 +218,11 @@ internal sealed class AmqpClient
     /// <summary>Gives back what the client holds. It may be called twice.</summary>
     public void Close() => Change(() =>
     {
-        (Outbox.IsEnding, Host.IsStopping) = (true, Hub.Stopping.IsCancellationRequested);
+        (Outbox.IsEnding, Host.IsStopping) = (true, _clients.IsStopping);
         _channels.Values.ToList().ForEach(channel => channel.Release());
         _channels.Clear();
         State.Close();
-        Broker.OnLeft(this);
+        _clients.Remove(this);
     });
 
     private void OpenChannel(Frame frame)
@@ -234,7 +263,7 @@ internal sealed class AmqpClient
                 : new AmqpException(ReplyCode.UnexpectedFrame, "channel 0 takes no content");
         }
 
-        _ = await Hub.Access.AuthenticateAsync(WireText.ToUnicode(Login), arguments.LongBytes().ToArray(), Ended)
+        _ = await _access.AuthenticateAsync(WireText.ToUnicode(Login), arguments.LongBytes().ToArray(), Ended)
             ?? throw new AmqpException(ReplyCode.NotAllowed, "the new secret was refused");
         Outbox.Send(0, Method.ConnectionUpdateSecretOk);
         return true;

@@ -3,7 +3,10 @@ using System.Buffers;
 namespace Bft.Gateway.Amqp;
 
 /// <summary>One AMQP connection: its life cycle, and the loops that read and write its frames.</summary>
-internal sealed class AmqpConnection : IDisposable
+internal sealed class AmqpConnection(
+    Transport transport, FrameInput input, Outbox outbox, Handshake handshake, CancellationTokenSource reading,
+    Func<HostFeed, string, Action<AmqpException>, AmqpClient> open, Outbox.Budget outboxes, MessageMapping mapping, IFencing fencing,
+    Monitoring monitoring, TimeProvider time) : IDisposable
 {
     private const int FlushBytes = 64 * 1024;
 
@@ -12,45 +15,34 @@ internal sealed class AmqpConnection : IDisposable
     private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan NotReadingWarning = TimeSpan.FromSeconds(3);
 
-    private readonly AmqpBroker _broker;
-    private readonly Hub _hub;
-    private readonly Transport _transport;
-    private readonly CancellationTokenSource _reading = new();
-    private readonly CancellationTokenSource _writing = new();
-    private readonly FrameInput _input;
-    private readonly Outbox _outbox;
-    private readonly Handshake _handshake;
+    private readonly CancellationTokenSource _writing = time.StartTimeout(Timeout.InfiniteTimeSpan);
     private readonly Signal _sent = new();
-    private readonly Timer _heartbeats;
+    private ITimer? _heartbeats;
     private volatile AmqpClient? _client;
     private volatile AmqpException? _reason; // for which another thread has ended the connection
     private volatile bool _hasSent;
 
-    private AmqpConnection(AmqpBroker broker, Transport transport)
-    {
-        (_broker, _hub, _transport, _outbox) = (broker, broker.Hub, transport, new Outbox(broker.Outboxes));
-        _input = new FrameInput(transport.Input, _hub.Uploads, _reading.Token);
-        _handshake = new Handshake(broker, _input, _outbox);
-        _heartbeats = new Timer(_ => SendHeartbeat());
-        _hub.Monitoring.CountConnection(1);
-    }
+    private string Name => handshake.Login.Length == 0
+        ? transport.Address
+        : $"'{WireText.ToUnicode(handshake.Login)}' at {transport.Address}";
 
-    private string Name => _handshake.Login.Length == 0
-        ? _transport.Address
-        : $"'{WireText.ToUnicode(_handshake.Login)}' at {_transport.Address}";
-
-    public static async Task ServeAsync(AmqpBroker broker, Transport transport)
+    /// <param name="stopping">Asks the client to leave.</param>
+    public async Task RunAsync(CancellationToken stopping)
     {
-        using AmqpConnection connection = new(broker, transport);
-        await connection.RunAsync();
+        monitoring.CountConnection(1);
+        try
+        {
+            await ServeAsync(stopping);
+        }
+        finally
+        {
+            monitoring.CountConnection(-1);
+        }
     }
 
     public void Dispose()
     {
-        _hub.Monitoring.CountConnection(-1);
-        _heartbeats.Dispose();
-        _input.Dispose();
-        _reading.Dispose();
+        _heartbeats?.Dispose();
         _writing.Dispose();
     }
 
@@ -59,20 +51,20 @@ internal sealed class AmqpConnection : IDisposable
 
     private void End(AmqpException reason)
     {
-        (_reason, _outbox.IsEnding) = (_reason ?? reason, true);
-        _ = _reading.CancelAsync(); // The reading task must not go on under the state's lock.
+        (_reason, outbox.IsEnding) = (_reason ?? reason, true);
+        _ = reading.CancelAsync(); // The reading task must not go on under the state's lock.
     }
 
-    private async Task RunAsync()
+    private async Task ServeAsync(CancellationToken stopping)
     {
         Task written = WriteAsync();
         AmqpException? error;
-        await using (_hub.Stopping.Register(() => End(new(ReplyCode.ConnectionForced, "the gateway is stopping"))))
+        await using (stopping.Register(() => End(new(ReplyCode.ConnectionForced, "the gateway is stopping"))))
         {
             error = await GuardAsync(ReadAsync());
         }
 
-        _outbox.IsEnding = true;
+        outbox.IsEnding = true;
         if (error is not null && _client is not null)
         {
             // A client that gets its confirms has nothing to repeat on its next connection.
@@ -82,18 +74,18 @@ internal sealed class AmqpConnection : IDisposable
         _client?.Close();
         if (error is not null)
         {
-            if (!_hub.Stopping.IsCancellationRequested)
+            if (!stopping.IsCancellationRequested)
             {
-                _hub.Monitoring.OnRefused(Name, WireText.ToUnicode(error.ReplyText));
+                monitoring.OnRefused(Name, WireText.ToUnicode(error.ReplyText));
             }
 
-            _outbox.SendClose(0, error, error == _reason ? Method.None : _client?.Current ?? _handshake.Current);
+            outbox.SendClose(0, error, error == _reason ? Method.None : _client?.Current ?? handshake.Current);
         }
 
-        _outbox.Close();
+        outbox.Close();
         _writing.CancelAfter(GoodbyeTimeout);
-        await Task.WhenAll(written, GuardAsync(_input.LingerAsync(_writing.Token)));
-        _transport.Close?.Invoke();
+        await Task.WhenAll(written, GuardAsync(input.LingerAsync(_writing.Token)));
+        transport.Close?.Invoke();
         await (_client?.Tracker.DrainAsync() ?? Task.CompletedTask);
     }
 
@@ -115,54 +107,53 @@ internal sealed class AmqpConnection : IDisposable
         }
         catch (Exception error)
         {
-            _hub.Monitoring.Log.Defect(error);
+            monitoring.Log.Defect(error);
             return new AmqpException(ReplyCode.InternalError, "see the gateway's log");
         }
     }
 
     private async Task ReadAsync()
     {
-        _reading.CancelAfter(Transport.ConnectTimeout);
-        if (!await _input.ReadProtocolHeaderAsync())
+        reading.CancelAfter(Transport.ConnectTimeout);
+        if (!await input.ReadProtocolHeaderAsync())
         {
-            _hub.Monitoring.OnRefused(Name, "It does not speak AMQP 0-9-1. Check its port, and whether it expects TLS.");
-            _outbox.SendProtocolHeader();
+            monitoring.OnRefused(Name, "It does not speak AMQP 0-9-1. Check its port, and whether it expects TLS.");
+            outbox.SendProtocolHeader();
             return;
         }
 
-        await _handshake.LogInAsync(_reading.Token);
-        await _handshake.TuneAsync();
-        if (_handshake.Heartbeat > TimeSpan.Zero)
+        await handshake.LogInAsync(reading.Token);
+        await handshake.TuneAsync();
+        if (handshake.Heartbeat > TimeSpan.Zero)
         {
-            _heartbeats.Change(_handshake.Heartbeat / 4, _handshake.Heartbeat / 4);
-            _input.SilenceMax = _handshake.Heartbeat * SilentHeartbeatsMax;
+            _heartbeats = time.CreateTimer(_ => SendHeartbeat(), null, handshake.Heartbeat / 4, handshake.Heartbeat / 4);
+            input.SilenceMax = handshake.Heartbeat * SilentHeartbeatsMax;
         }
 
-        HostFeed feed = await _handshake.OpenAsync(_reading.Token);
-        _reading.CancelAfter(Timeout.InfiniteTimeSpan);
-        AmqpClient client = _client =
-            new AmqpClient(_broker, feed, _handshake, _input, _outbox, _reading.Token) { Name = Name, End = End };
+        HostFeed feed = await handshake.OpenAsync(reading.Token);
+        reading.CancelAfter(Timeout.InfiniteTimeSpan);
+        AmqpClient client = _client = open(feed, Name, End);
         client.Open();
-        while (await client.OnFrameAsync(await _input.ReadAsync()))
+        while (await client.OnFrameAsync(await input.ReadAsync()))
         {
-            _reading.Token.ThrowIfCancellationRequested();
+            reading.Token.ThrowIfCancellationRequested();
             await (IsBackedUp() ? WaitForOutboxAsync() : Task.CompletedTask);
         }
     }
 
     /// <summary>Deliveries stop well below this, so only a client that asks and does not read is held up.</summary>
-    private bool IsBackedUp() => _outbox.Bytes > (2 * _broker.Outboxes.Share) + _broker.Mapping.BodyBytesMax + Frame.BytesMax;
+    private bool IsBackedUp() => outbox.Bytes > (2 * outboxes.Share) + mapping.BodyBytesMax + Frame.BytesMax;
 
     private async Task WaitForOutboxAsync()
     {
         try
         {
             await using Timer warning = new(
-                _ => _hub.Monitoring.OnBlocked(Name, "it does not read its returned messages and replies"),
+                _ => monitoring.OnBlocked(Name, "it does not read its returned messages and replies"),
                 null, NotReadingWarning, Timeout.InfiniteTimeSpan);
             while (IsBackedUp())
             {
-                await _sent.WaitAsync(_reading.Token).AsTask().WaitAsync(_input.SilenceMax, _reading.Token);
+                await _sent.WaitAsync(reading.Token).AsTask().WaitAsync(input.SilenceMax, reading.Token);
             }
         }
         catch (TimeoutException)
@@ -173,9 +164,9 @@ internal sealed class AmqpConnection : IDisposable
 
     private void SendHeartbeat()
     {
-        if (!_hasSent && _outbox.Bytes == 0)
+        if (!_hasSent && outbox.Bytes == 0)
         {
-            _outbox.SendHeartbeat();
+            outbox.SendHeartbeat();
         }
 
         _hasSent = false;
@@ -190,10 +181,10 @@ internal sealed class AmqpConnection : IDisposable
         {
             for (bool isLast = false; !isLast;)
             {
-                await _outbox.Filled.WaitAsync(_writing.Token);
-                isLast = _outbox.IsClosed;
-                List<ReadOnlyMemory<byte>> parts = _outbox.Take();
-                if (!await _hub.IsStillActiveAsync(_writing.Token))
+                await outbox.Filled.WaitAsync(_writing.Token);
+                isLast = outbox.IsClosed;
+                List<ReadOnlyMemory<byte>> parts = outbox.Take();
+                if (fencing.IsStandby && !await fencing.IsStillActiveAsync(_writing.Token))
                 {
                     // G4: the next run may have delivered these messages already, and would not know of a repeat.
                     Outbox goodbye = new(new());
@@ -203,7 +194,7 @@ internal sealed class AmqpConnection : IDisposable
                 }
 
                 await SendAsync(parts);
-                _outbox.OnSent();
+                outbox.OnSent();
                 _client?.OnSent();
             }
         }
@@ -211,14 +202,14 @@ internal sealed class AmqpConnection : IDisposable
         {
             // There is no reason to wait for a blocked client that has no message left to give.
             bool isSpent = _client is { Tracker.IsBlocked: true, Current: not Method.BasicPublish }
-                && !_input.HasUnread && _transport.HasInput?.Invoke() != true;
-            _reading.CancelAfter(isSpent ? TimeSpan.Zero : Transport.StallTimeout);
+                && !input.HasUnread && transport.HasInput?.Invoke() != true;
+            reading.CancelAfter(isSpent ? TimeSpan.Zero : Transport.StallTimeout);
         }
         finally
         {
-            _outbox.Close();
-            _outbox.Take();
-            _outbox.OnSent();
+            outbox.Close();
+            outbox.Take();
+            outbox.OnSent();
             _sent.Set();
         }
     }
@@ -229,10 +220,10 @@ internal sealed class AmqpConnection : IDisposable
         {
             for (int bytes = 0; next < parts.Count && bytes < FlushBytes; bytes += parts[next++].Length)
             {
-                _transport.Output.Write(parts[next].Span);
+                transport.Output.Write(parts[next].Span);
             }
 
-            await _transport.Output.FlushAsync(_writing.Token);
+            await transport.Output.FlushAsync(_writing.Token);
             _hasSent = true;
             _sent.Set();
         }

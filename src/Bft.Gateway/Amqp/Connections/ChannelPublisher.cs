@@ -67,8 +67,8 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
 
     private void Submit(OutgoingMessage message, PendingRequests.Request? accepted)
     {
-        bool isReturned = message.Returnable is { } sent && client.Broker.Mapping.AsDelivered(sent) is var content
-            && !client.Hub.StateLock.Locked(() => client.Host.Reaches(content));
+        bool isReturned = message.Returnable is { } sent && client.Mapping.AsDelivered(sent) is var content
+            && !client.StateLock.Locked(() => client.Host.Reaches(content));
         if (isReturned)
         {
             message.Return(client.Outbox);
@@ -90,7 +90,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
                 ReplyCode.UnexpectedFrame, $"expected a content header for class 60, and got one for {methodClass}");
         }
 
-        int sizeMax = client.Broker.Mapping.BodyBytesMax;
+        int sizeMax = client.Mapping.BodyBytesMax;
         _bodyBytes = size <= (ulong)sizeMax
             ? (int)size
             : throw AmqpException.Precondition($"message size {size} is larger than configured max size {sizeMax}");
@@ -115,8 +115,8 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     {
         _heldBytes += bytes;
         client.Input.PartialBytes += bytes;
-        long bodyBytes = Math.Max(client.Broker.Mapping.BodyBytesMax, Frame.BytesMax);
-        long messageBytes = Math.Clamp(client.Hub.Client.Cluster.Limits.MessageBytesMax, Frame.BytesMax, bodyBytes);
+        long bodyBytes = Math.Max(client.Mapping.BodyBytesMax, Frame.BytesMax);
+        long messageBytes = Math.Clamp(client.Mapping.UnsplitBytesMax, Frame.BytesMax, bodyBytes);
         if (client.Input.PartialBytes > Math.Max(PartialMessagesMax * messageBytes, PartialBodiesMin * bodyBytes))
         {
             throw new AmqpException(ReplyCode.ResourceError, "too many large messages are unfinished on this connection");
@@ -127,7 +127,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     {
         ((string exchange, string key, bool isMandatory), BasicProperties properties) = (_method!.Value, _properties!.Value);
         Abandon();
-        using (client.Hub.StateLock.Enter())
+        using (client.StateLock.Enter())
         {
             RequireOpen(exchange);
             properties = WithReplyAddress(properties);
@@ -141,10 +141,10 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
         PublishMarks marks = Check(sent) | (isMandatory ? PublishMarks.Mandatory : PublishMarks.None)
             | (Confirms || channel.Transaction is not null ? PublishMarks.Confirmed : PublishMarks.None);
         OutgoingMessage message =
-            new(channel, client.Broker.Mapping.ToPublication(client.Feed.Topic, sent, marks), isMandatory ? sent : null);
+            new(channel, client.Mapping.ToPublication(client.Feed.Topic, sent, marks), isMandatory ? sent : null);
         if (Confirms && client.Tracker.IsAllConfirmed && !message.IsLarge)
         {
-            message.Address = client.Broker.Mapping.AsDelivered(new Content(exchange, key, properties, default));
+            message.Address = client.Mapping.AsDelivered(new Content(exchange, key, properties, default));
         }
 
         channel.Transaction?.Add(message);
@@ -153,7 +153,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
 
     private void RequireOpen(string exchange)
     {
-        if (!client.User.MayPublish(client.Feed.Topic) || !client.Hub.Writer.MayPublish(client.Feed.Topic))
+        if (!client.MayPublish)
         {
             throw new AmqpException(
                 ReplyCode.AccessRefused,

@@ -11,7 +11,7 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
         Settlement settlement = method == Method.BasicAck ? Settlement.Ack
             : bits[method == Method.BasicNack ? 1 : 0] ? Settlement.Requeue
             : Settlement.Reject;
-        using (client.Hub.StateLock.Enter())
+        using (client.StateLock.Enter())
         {
             if (client.State.IsAbandoned)
             {
@@ -33,7 +33,7 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
     public async Task GetAsync(FieldReader arguments)
     {
         (_, string name, bool needsAck) = (arguments.U16(), channel.QueueNamed(arguments.ShortText()), !arguments.Bits()[0]);
-        await client.Hub.StateLock.WaitUntilAsync(client.Feed.Progress, TryGet, client.Ended);
+        await client.StateLock.WaitUntilAsync(client.Feed.Progress, TryGet, client.Ended);
 
         bool TryGet()
         {
@@ -113,7 +113,7 @@ internal sealed class ConsumerMethods(AmqpClient client, AmqpChannel channel)
         string tag = arguments.ShortText();
         (_, bool isNoAck, bool isExclusive, bool isSilent) = arguments.Bits();
         FieldTable table = arguments.Table();
-        client.Hub.Monitoring.OnIgnoredArguments(WireText.ToUnicode(name), QueueSettings.IgnoredIn(table));
+        client.LogIgnored(name, QueueSettings.IgnoredIn(table));
         State.RequireFreeTag(tag = tag.Length > 0 ? tag : WireText.Random("amq.ctag-"));
         client.RequireRead(needsMessages: true);
         if (name == Topology.ReplyQueue)

@@ -7,12 +7,13 @@ namespace Bft.Gateway.Amqp;
 /// <remarks>
 /// Only the time in which it waits for input counts, because a client is not silent while the gateway makes it wait.
 /// </remarks>
-internal sealed class FrameInput(PipeReader input, UploadBudget uploads, CancellationToken cancellationToken) : IDisposable
+internal sealed class FrameInput(PipeReader input, UploadBudget uploads, TimeProvider time, CancellationToken cancellationToken)
+    : IDisposable
 {
     /// <summary>A client that has not logged in can make the gateway hold only this much.</summary>
     private const int LoginFrameBytesMax = Limits.GuaranteedBytes;
 
-    private readonly CancellationTokenSource _silence = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+    private readonly CancellationTokenSource _silence = time.StartTimeout(Timeout.InfiniteTimeSpan, cancellationToken);
     private ReadOnlySequence<byte> _buffer;
     private bool _isReading;
     private bool _isCompleted;

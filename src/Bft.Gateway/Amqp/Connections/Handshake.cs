@@ -5,7 +5,8 @@ namespace Bft.Gateway.Amqp;
 
 /// <summary>Opens a connection: the login, the agreement on limits, and the virtual host.</summary>
 /// <remarks>Its methods throw <see cref="AmqpException"/> to refuse the client.</remarks>
-internal sealed class Handshake(AmqpBroker broker, FrameInput input, Outbox outbox)
+internal sealed class Handshake(
+    FrameInput input, Outbox outbox, VirtualHosts hosts, Access access, DirectoryWatch directory, TopicWriter writer, TimeProvider time)
 {
     private const ushort ChannelsMax = 2047;
     private const ushort UsualHeartbeatSeconds = 60;
@@ -49,7 +50,7 @@ internal sealed class Handshake(AmqpBroker broker, FrameInput input, Outbox outb
         (_client, string mechanism) = (new FieldTable(start.Table().Bytes), start.ShortText());
         (string? name, byte[]? password) = CredentialsOf(mechanism, start.LongBytes());
         Login = name ?? "";
-        User = await broker.Hub.Access.AuthenticateAsync(
+        User = await access.AuthenticateAsync(
             name is null ? null : WireText.ToUnicode(name), password, cancellationToken)
             ?? throw new AmqpException(ReplyCode.AccessRefused, "Login was refused, because the name or the password is wrong");
     }
@@ -72,25 +73,25 @@ internal sealed class Handshake(AmqpBroker broker, FrameInput input, Outbox outb
 
     public async Task<HostFeed> OpenAsync(CancellationToken cancellationToken)
     {
-        Hub hub = broker.Hub;
         string name = (await ExpectAsync(Method.ConnectionOpen)).ShortText();
-        Topic topic = hub.Options.VirtualHosts.FirstOrDefault(host => WireText.FromUnicode(host.Name) == name)?.Topic
+        HostFeed feed = hosts.All.FirstOrDefault(host => WireText.FromUnicode(host.Options.Name) == name)
             ?? throw new AmqpException(
                 ReplyCode.NotAllowed, $"vhost {name} not found. The gateway serves those that --vhost names");
-        await broker.Restored.WaitAsync(RestoreWait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!broker.Restored.IsCompleted)
+        Topic topic = feed.Topic;
+        await hosts.Restored.WaitAsync(RestoreWait, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!hosts.Restored.IsCompleted)
         {
             throw new AmqpException(ReplyCode.ConnectionForced, "the gateway has not restored its queues yet. Try again later");
         }
 
-        await hub.Directory.TryLearnAsync(() => !(User.MayPublish(topic) || User.MayRead(topic)) || MayUse(), cancellationToken);
+        await directory.TryLearnAsync(() => !(User.MayPublish(topic) || User.MayRead(topic)) || MayUse(), cancellationToken);
         return MayUse()
-            ? broker.Feeds.First(feed => feed.Topic == topic)
+            ? feed
             : throw new AmqpException(
                 ReplyCode.AccessRefused, $"the user or the gateway's key may not use the topic of vhost '{name}'");
 
         bool MayUse() =>
-            (User.MayPublish(topic) && hub.Writer.MayPublish(topic)) || (User.MayRead(topic) && hub.Topics.MayRead(topic));
+            (User.MayPublish(topic) && writer.MayPublish(topic)) || (User.MayRead(topic) && feed.MayRead);
     }
 
     private static (string? Name, byte[]? Password) CredentialsOf(string mechanism, ReadOnlyMemory<byte> response)

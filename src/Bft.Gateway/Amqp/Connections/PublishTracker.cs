@@ -8,15 +8,17 @@ namespace Bft.Gateway.Amqp;
 /// queue, or routes it again in the same way. A lone message that is sure to be queued does not wait for its routing.
 /// </remarks>
 #pragma warning disable CA1001 // DrainAsync disposes the token source.
-internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
+internal sealed class PublishTracker(
+    AmqpClient client, TopicWriter writer, QuorumWatch quorum, IFencing fencing, StateLock stateLock, RunLifetime lifetime,
+    Monitoring monitoring, TimeProvider time, bool takesBlocked)
 #pragma warning restore CA1001
 {
     private const int BlockedAfterMs = 3000;
     private const int TicksPerProbe = 8;
     private static readonly TimeSpan LastConfirmsWait = TimeSpan.FromSeconds(1);
 
-    private readonly Queue<OutgoingMessage> _certified = new(); // under the lock; bound: Hub.PublishShare
-    private readonly Queue<OutgoingMessage> _routed = new(); // under the lock; bound: Hub.PublishShare
+    private readonly Queue<OutgoingMessage> _certified = new(); // under the lock; bound: TopicWriter.ConnectionShare
+    private readonly Queue<OutgoingMessage> _routed = new(); // under the lock; bound: TopicWriter.ConnectionShare
     private readonly Queue<PendingRequests.Request> _pending = new(); // under the lock; bound: the unsettled
     private readonly Signal _room = new();
     private CancellationTokenSource? _publishing;
@@ -36,13 +38,9 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     /// <summary>Only the connection's reader asks, and a stale answer costs it nothing but time.</summary>
     public bool IsAllConfirmed => Volatile.Read(ref _unsettled) <= Volatile.Read(ref _confirmedEarly);
 
-    private Hub Hub => client.Hub;
-
-    private RunRole Role => client.Broker.State.Role;
-
     public bool HasRoomFor(OutgoingMessage message) =>
-        _pipeline?.HasRoom != false && Volatile.Read(ref _certifiedBytes) < Hub.PublishShare
-        && (!message.IsLarge || Hub.HasRoomForLarge) && !(_waitsForQueues = client.Host.Room.IsNearlyFull);
+        _pipeline?.HasRoom != false && Volatile.Read(ref _certifiedBytes) < writer.ConnectionShare
+        && (!message.IsLarge || writer.HasRoomForLarge) && !(_waitsForQueues = client.Host.Room.IsNearlyFull);
 
     public ValueTask WhenRoomAsync(OutgoingMessage message) => WaitAsync(() => HasRoomFor(message), client.Ended);
 
@@ -62,11 +60,11 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     /// <param name="accepted">When the gateway took it, if it has had to wait for room since.</param>
     public void Add(OutgoingMessage message, bool isPublished, PendingRequests.Request? accepted)
     {
-        _publishing ??= CancellationTokenSource.CreateLinkedTokenSource(Hub.Stopped);
-        _pipeline ??= new(Hub, Hub.Writer.Prepare(client.Feed.Topic), OnCertified, OnFailed, _room, _publishing.Token);
-        using (Hub.StateLock.Enter())
+        _publishing ??= CancellationTokenSource.CreateLinkedTokenSource(lifetime.Stopped);
+        _pipeline ??= new(writer, monitoring, writer.Prepare(client.Feed.Topic), OnCertified, OnFailed, _room, _publishing.Token);
+        using (stateLock.Enter())
         {
-            _progressAt = _unsettled == 0 ? Hub.Time.MonotonicMs : _progressAt;
+            _progressAt = _unsettled == 0 ? time.MonotonicMs : _progressAt;
             _pending.Enqueue(accepted?.Share() ?? client.Host.Pending.Begin(client.Host.Now));
             Count(1);
             _uncertifiedLarge += message.IsLarge ? 1 : 0;
@@ -79,7 +77,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     /// <summary>Sends the confirms that are due, and returns whether certified messages still wait. Hold the lock.</summary>
     public bool Settle()
     {
-        Fence fence = Role.Mark(Hub.Time.Moment);
+        Fence fence = fencing.TakeFence();
         while (_certified.TryPeek(out OutgoingMessage? next) && TryRoute(next))
         {
             next.Fence = fence;
@@ -106,7 +104,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         }
 
         // The count falls only now, so that the confirms are in the outbox before the answer to a later method.
-        _progressAt = settled > 0 ? Hub.Time.MonotonicMs : _progressAt;
+        _progressAt = settled > 0 ? time.MonotonicMs : _progressAt;
         Count(-settled);
         _room.Set();
         return _certified.Count + _routed.Count > 0;
@@ -117,16 +115,16 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     {
         string? reason = _waitsForQueues || (_unsettled > 0 && client.Host.Room.IsFull)
             ? $"the queues are full ({client.Host.Room.Limit})"
-            : _unsettled == 0 || Hub.Time.MonotonicMs - _progressAt <= BlockedAfterMs ? null
+            : _unsettled == 0 || time.MonotonicMs - _progressAt <= BlockedAfterMs ? null
             : _certified.Count == _unsettled ? "its messages are certified, but the gateway has not routed them yet"
-            : _uncertifiedLarge > 0 && Hub.Readiness.HasQuorum ? "a large message is still on its way to the witnesses"
+            : _uncertifiedLarge > 0 && quorum.HasQuorum ? "a large message is still on its way to the witnesses"
             : "no quorum of witnesses answers";
         if (_isBlocked != reason is not null)
         {
             _isBlocked = !_isBlocked;
             if (_isBlocked)
             {
-                Hub.Monitoring.OnBlocked(client.Name, reason!);
+                monitoring.OnBlocked(client.Name, reason!);
             }
 
             if (takesBlocked)
@@ -159,10 +157,10 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         _pipeline.Complete();
         await _pipeline.Completion;
         _publishing.Dispose();
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             client.Feed.Trackers.Remove(this);
-            Hub.CountPublishBytes(-_certifiedBytes);
+            writer.CountBytes(-_certifiedBytes);
             Count(-_unsettled);
             client.State.Settlements.OnAbandoned();
             client.Host.Pump();
@@ -184,12 +182,12 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
 
     private void OnCertified(OutgoingMessage message)
     {
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             _certified.Enqueue(message);
             _uncertifiedLarge -= message.IsLarge ? 1 : 0;
             CountCertified(message.Bytes);
-            _progressAt = Hub.Time.MonotonicMs;
+            _progressAt = time.MonotonicMs;
             client.Feed.Trackers.Add(this);
             client.State.Settlements.OnCertified();
             TryConfirmEarly(message);
@@ -204,7 +202,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         message.Address = null;
         if (address is not null && !client.Feed.EarlyConfirms.IsPaused && _confirmedEarly == _certified.Count + _routed.Count - 1
             && message.Item.Certified?.Result is { } batch && !client.Feed.HasRouted(batch, message.Item.Index)
-            && client.Host.IsSureToQueue(address) && Role.IsSafe(Role.Mark(Hub.Time.Moment)))
+            && client.Host.IsSureToQueue(address) && fencing.IsSafe(fencing.TakeFence()))
         {
             client.Feed.EarlyConfirms.Add(batch, message.Item.Index);
             message.IsConfirmed = true;
@@ -243,7 +241,7 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
         return true;
     }
 
-    private bool IsSafe(OutgoingMessage routed) => Role.IsSafe(routed.Fence);
+    private bool IsSafe(OutgoingMessage routed) => fencing.IsSafe(routed.Fence);
 
     private static void Confirm(OutgoingMessage last, bool isMultiple)
     {
@@ -267,6 +265,6 @@ internal sealed class PublishTracker(AmqpClient client, bool takesBlocked)
     private void CountCertified(long bytes)
     {
         Volatile.Write(ref _certifiedBytes, _certifiedBytes + bytes);
-        Hub.CountPublishBytes(bytes);
+        writer.CountBytes(bytes);
     }
 }

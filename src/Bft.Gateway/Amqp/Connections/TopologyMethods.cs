@@ -42,7 +42,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
     {
         // A declaration that changes nothing makes no commit, which would have noticed a takeover.
         await (outcome.IsPassive ? client.WhenCommittedAsync() : client.WhenSafeAsync());
-        using (client.Hub.StateLock.Enter())
+        using (client.StateLock.Enter())
         {
             outcome.Declared?.OnUsed();
         }
@@ -187,7 +187,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         settings = new(settings.IsDurable, settings.IsAutoDelete, new(settings.Arguments.Bytes.ToArray()));
         MessageQueue queue = new(client.Host, client.Host.Saved.NextNumber(), name, settings, owner);
         Topology.Add(queue);
-        client.Hub.Monitoring.OnIgnoredArguments(WireText.ToUnicode(name), settings.Ignored);
+        client.LogIgnored(name, settings.Ignored);
         return queue;
     }
 
@@ -200,7 +200,7 @@ internal sealed class TopologyMethods(AmqpClient client, AmqpChannel channel)
         queue.Purge();
         if (queue.IsSaved)
         {
-            client.Broker.State.Store.Request();
+            client.RequestCommit();
         }
 
         return new(reply, isSilent, queue.IsSaved);

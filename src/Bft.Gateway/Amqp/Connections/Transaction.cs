@@ -13,7 +13,7 @@ internal sealed class Transaction(AmqpClient client, ChannelState channel)
 
     public void Add(OutgoingMessage message)
     {
-        using (client.Hub.StateLock.Enter())
+        using (client.StateLock.Enter())
         {
             _messages.Add(message);
             Count(message.Bytes);
@@ -50,7 +50,7 @@ internal sealed class Transaction(AmqpClient client, ChannelState channel)
             _settlements.ForEach(some => channel.Settle(some.Deliveries, some.Settlement));
             if (isDurable)
             {
-                client.Broker.State.Store.Request();
+                client.RequestCommit();
             }
 
             Clear();

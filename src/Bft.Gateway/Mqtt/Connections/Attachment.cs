@@ -1,16 +1,15 @@
 namespace Bft.Gateway;
 
 /// <summary>The state of a connection that only the broker changes, because a takeover can end it from another task.</summary>
-/// <param name="writer">Takes the answers.</param>
-/// <param name="leave">Asks the connection to read what it has received, and then to end for a reason.</param>
-/// <param name="onEnded">Is called once, under the state's lock, with the reason that the client should get.</param>
-internal sealed class Attachment(PacketWriter writer, Action<MqttRefusal> leave, Action<MqttRefusal?> onEnded)
+internal sealed class Attachment(PacketWriter writer)
 {
     public PacketWriter Writer => writer;
 
-    public Action<MqttRefusal> Leave => leave;
+    /// <summary>Asks the connection to read what it has received, and then to end for a reason.</summary>
+    public Action<MqttRefusal> Leave { get; set; } = _ => { };
 
-    public Action<MqttRefusal?> OnEnded => onEnded;
+    /// <summary>Is called once, under the state's lock, with the reason that the client should get.</summary>
+    public Action<MqttRefusal?> OnEnded { get; set; } = _ => { };
 
     public User User { get; set; } = User.Anonymous;
 

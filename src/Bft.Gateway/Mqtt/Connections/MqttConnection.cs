@@ -7,73 +7,53 @@ using MQTTnet.Protocol;
 namespace Bft.Gateway;
 
 /// <summary>One MQTT connection over any transport: its life cycle, and the loop that reads its packets.</summary>
-internal sealed partial class MqttConnection : IDisposable
+internal sealed class MqttConnection(
+    Transport transport, Attachment client, ConnectionTerms terms, PacketCodec codec, SessionPackets session, PublishPackets publishes,
+    Signal room, CancellationTokenSource reading, Broker broker, UploadBudget uploads, Monitoring monitoring, TimeProvider time)
 {
-    private static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(2);
+    public static readonly TimeSpan GoodbyeTimeout = TimeSpan.FromSeconds(2);
+
     private static readonly TimeSpan InputPause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan LingerSilence = TimeSpan.FromMilliseconds(500);
 
-    private readonly Broker _broker;
-    private readonly Hub _hub;
-    private readonly Transport _transport;
-    private readonly PipeReader _input;
-    private readonly PacketCodec _codec;
-    private readonly PacketWriter _writer;
-    private readonly Attachment _client;
-    private readonly Signal _room = new();
-    private readonly CancellationTokenSource _reading = new();
-    private readonly CancellationTokenSource _publishing;
-    private PublishPipeline<Ack>? _pipeline;
     private UploadBudget.Upload? _upload;
     private volatile MqttRefusal? _leaving;
     private long _reads; // odd while the connection waits for input
-    private TimeSpan _silenceMax = Transport.ConnectTimeout;
     private SequencePosition? _unread; // the end of the input that is being handled
-    private string? _clientId;
 
-    private MqttConnection(Broker broker, Transport transport)
+    /// <param name="stopping">Asks the client to leave.</param>
+    public async Task RunAsync(CancellationToken stopping)
     {
-        (_broker, _hub, _transport, _input) = (broker, broker.Hub, transport, transport.Input);
-        _codec = new PacketCodec(_hub.Limits.PacketBytes);
-        _publishing = CancellationTokenSource.CreateLinkedTokenSource(_hub.Stopped);
-        _writer = new PacketWriter(broker, _codec, transport.Output, _room.Set);
-        _client = new Attachment(_writer, Leave, OnEnded);
-        _hub.Monitoring.CountConnection(1);
-    }
-
-    private string Name => _clientId is null ? _transport.Address : $"'{_clientId}' at {_transport.Address}";
-
-    public static async Task ServeAsync(Broker broker, Transport transport)
-    {
-        using MqttConnection connection = new(broker, transport);
-        await connection.RunAsync();
-    }
-
-    public void Dispose()
-    {
-        _hub.Monitoring.CountConnection(-1);
-        _upload?.Dispose();
-        _reading.Dispose();
-        _publishing.Dispose();
+        client.Leave = Leave;
+        client.OnEnded = OnEnded;
+        monitoring.CountConnection(1);
+        try
+        {
+            await ServeAsync(stopping);
+        }
+        finally
+        {
+            monitoring.CountConnection(-1);
+        }
     }
 
     private static bool IsDisconnection(Exception error) =>
         error is IOException or OperationCanceledException or WebSocketException or ObjectDisposedException;
 
-    private void End(MqttRefusal? refusal) => _broker.End(_client, refusal);
+    private void End(MqttRefusal? refusal) => broker.End(client, refusal);
 
     /// <summary>
     /// The client's last messages and its DISCONNECT may still be arriving, so reading goes on until the input pauses.
     /// </summary>
     private void Leave(MqttRefusal reason)
     {
-        if (!_client.IsAccepted)
+        if (!client.IsAccepted)
         {
             End(reason);
         }
         else if (Interlocked.CompareExchange(ref _leaving, reason, null) is null)
         {
-            _reading.CancelAfter(GoodbyeTimeout);
+            reading.CancelAfter(GoodbyeTimeout);
             _ = LeaveAsync(reason);
         }
     }
@@ -84,63 +64,43 @@ internal sealed partial class MqttConnection : IDisposable
         do
         {
             reads = _reads;
-            await Task.Delay(InputPause, CancellationToken.None);
+            await Task.Delay(InputPause, time, CancellationToken.None);
         }
-        while (!_client.IsEnded && (reads != _reads || reads % 2 == 0 || _transport.HasInput?.Invoke() == true));
+        while (!client.IsEnded && (reads != _reads || reads % 2 == 0 || transport.HasInput?.Invoke() == true));
 
-        (_client.IsEnded ? null : _transport.StopInput ?? (() => End(reason)))?.Invoke();
+        (client.IsEnded ? null : transport.StopInput ?? (() => End(reason)))?.Invoke();
     }
 
-    private async Task RunAsync()
+    private async Task ServeAsync(CancellationToken stopping)
     {
-        using CancellationTokenSource writing = new();
+        using CancellationTokenSource writing = time.StartTimeout(Timeout.InfiniteTimeSpan);
         Task written = WriteAsync(writing.Token);
         MqttRefusal? refusal;
-        await using (_hub.Stopping.Register(() => Leave(new MqttRefusal(Reason.ShuttingDown, "The gateway is stopping."))))
+        await using (stopping.Register(() => Leave(new MqttRefusal(Reason.ShuttingDown, "The gateway is stopping."))))
         {
             refusal = await GuardAsync(ReadAsync());
         }
 
         _upload?.Dispose();
-        bool owesAcks = refusal is { Reason: not Reason.KeepAliveTimeout } && _pipeline?.IsIdle == false;
+        bool owesAcks = refusal is { Reason: not Reason.KeepAliveTimeout } && !publishes.IsIdle;
         if (owesAcks)
         {
-            _reading.CancelAfter(GoodbyeTimeout);
+            reading.CancelAfter(GoodbyeTimeout);
         }
 
         if (owesAcks || _leaving is { Reason: Reason.ShuttingDown })
         {
             // A client that gets its acknowledgements has nothing to repeat on its next connection.
-            await WhenPublishedAsync(_reading.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await publishes.WhenPublishedAsync(reading.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         End(refusal ?? _leaving);
         writing.CancelAfter(GoodbyeTimeout);
-        Task drained = DrainAsync();
-        bool hasLastWords = owesAcks || (_codec.IsV5 && refusal is not null);
+        Task drained = publishes.DrainAsync();
+        bool hasLastWords = owesAcks || (codec.IsV5 && refusal is not null);
         await Task.WhenAll(written, hasLastWords ? GuardAsync(LingerAsync(writing.Token)) : Task.CompletedTask);
-        _transport.Close?.Invoke();
+        transport.Close?.Invoke();
         await drained;
-    }
-
-    /// <summary>Waits until the last messages have reached their subscribers, so that a will in any topic comes after them.</summary>
-    private async Task DrainAsync()
-    {
-        try
-        {
-            if (_pipeline is not null)
-            {
-                _publishing.CancelAfter(Transport.StallTimeout);
-                _pipeline.Complete();
-                await _pipeline.Completion;
-                _publishing.CancelAfter(SettleTimeout);
-                await _hub.Topics.WhenCurrentAsync([.. _pipeline.Topics], _publishing.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
-        }
-        finally
-        {
-            _client.Drained.SetResult();
-        }
     }
 
     /// <summary>A write that fails does not end the connection, because what the client has sent can still be read.</summary>
@@ -148,16 +108,16 @@ internal sealed partial class MqttConnection : IDisposable
     {
         try
         {
-            await _writer.RunAsync(_client, cancellationToken);
+            await client.Writer.RunAsync(client, cancellationToken);
         }
         catch (MqttRefusal refusal)
         {
-            _hub.Monitoring.OnRefused(Name, refusal.Message);
+            monitoring.OnRefused(terms.Name, refusal.Message);
             End(null);
         }
         catch (Exception error) when (!IsDisconnection(error) && error is not NotSupportedException)
         {
-            _hub.Monitoring.Log.Defect(error);
+            monitoring.Log.Defect(error);
             End(null);
         }
         catch (Exception error) when (IsDisconnection(error) || error is NotSupportedException)
@@ -176,7 +136,7 @@ internal sealed partial class MqttConnection : IDisposable
         {
             if (!IsDisconnection(error))
             {
-                _hub.Monitoring.Log.Defect(error);
+                monitoring.Log.Defect(error);
             }
         }
         catch (MqttRefusal refusal)
@@ -189,60 +149,87 @@ internal sealed partial class MqttConnection : IDisposable
 
     private async Task ReadAsync()
     {
-        using CancellationTokenSource silence = CancellationTokenSource.CreateLinkedTokenSource(_reading.Token);
-        silence.CancelAfter(_silenceMax);
+        using CancellationTokenSource silence = time.StartTimeout(terms.SilenceMax, reading.Token);
         try
         {
             for (ReadResult read = default; !read.IsCompleted;)
             {
                 _reads++;
-                read = await _input.ReadAsync(silence.Token);
+                read = await transport.Input.ReadAsync(silence.Token);
                 _reads++;
                 ReadOnlySequence<byte> buffer = read.Buffer;
                 _unread = buffer.End;
 
                 // Any byte is a sign of life, and the client is not silent while the gateway makes it wait.
                 Expect(Timeout.InfiniteTimeSpan);
-                while (!_client.IsEnded && _codec.TryRead(ref buffer) is { } packet)
+                while (!client.IsEnded && codec.TryRead(ref buffer) is { } packet)
                 {
-                    while (!_writer.HasRoom || (packet is MqttPublishPacket or MqttPubRelPacket && _pipeline?.HasRoom == false))
+                    while (!client.Writer.HasRoom || (packet is MqttPublishPacket or MqttPubRelPacket && !publishes.HasRoom))
                     {
-                        Expect(_writer.HasRoom ? Timeout.InfiniteTimeSpan : _silenceMax);
-                        await _room.WaitAsync(silence.Token);
+                        Expect(client.Writer.HasRoom ? Timeout.InfiniteTimeSpan : terms.SilenceMax);
+                        await room.WaitAsync(silence.Token);
                         Expect(Timeout.InfiniteTimeSpan);
                     }
 
-                    await (packet is MqttConnectPacket connect ? OnConnectAsync(connect, silence) : OnPacketAsync(packet));
+                    await (packet is MqttConnectPacket connect ? session.OnConnectAsync(connect, silence) : OnPacketAsync(packet));
                     _upload?.Dispose();
                     _upload = null;
                 }
 
                 long partial = buffer.Length;
-                _input.AdvanceTo(buffer.Start, buffer.End);
+                transport.Input.AdvanceTo(buffer.Start, buffer.End);
                 _unread = null;
                 if (partial > Limits.GuaranteedBytes && !read.IsCompleted)
                 {
-                    await (_upload ??= new(_hub.Uploads)).OnReceivedAsync(partial, silence.Token);
+                    await (_upload ??= new(uploads)).OnReceivedAsync(partial, silence.Token);
                 }
 
-                Expect(_upload is not null && (_silenceMax < TimeSpan.Zero || _silenceMax > Transport.StallTimeout)
+                Expect(_upload is not null && (terms.SilenceMax < TimeSpan.Zero || terms.SilenceMax > Transport.StallTimeout)
                     ? Transport.StallTimeout
-                    : _silenceMax);
+                    : terms.SilenceMax);
             }
         }
-        catch (OperationCanceledException) when (silence.IsCancellationRequested && !_reading.IsCancellationRequested)
+        catch (OperationCanceledException) when (silence.IsCancellationRequested && !reading.IsCancellationRequested)
         {
-            throw !_client.IsAccepted ? new MqttRefusal(Reason.ServerUnavailable, "Connecting took too long.")
+            throw !client.IsAccepted ? new MqttRefusal(Reason.ServerUnavailable, "Connecting took too long.")
                 : _upload is not null ? new MqttRefusal(Reason.KeepAliveTimeout, "The client stopped in the middle of a packet.")
                 : new MqttRefusal(Reason.KeepAliveTimeout, "The client sent nothing for one and a half keep-alive periods.");
         }
 
         void Expect(TimeSpan time)
         {
-            if (_client.IsAccepted)
+            if (client.IsAccepted)
             {
                 silence.CancelAfter(time);
             }
+        }
+    }
+
+    private async ValueTask OnPacketAsync(MqttPacket packet)
+    {
+        switch (packet)
+        {
+            case MqttPublishPacket publish:
+                await publishes.OnPublishAsync(publish);
+                break;
+            case MqttPubRelPacket release:
+                publishes.OnRelease(release.PacketIdentifier);
+                break;
+            case MqttSubscribePacket subscribe:
+                await session.OnSubscribeAsync(subscribe);
+                break;
+            case MqttUnsubscribePacket unsubscribe:
+                await session.OnUnsubscribeAsync(unsubscribe);
+                break;
+            case MqttDisconnectPacket disconnect:
+                await session.OnDisconnectAsync(disconnect);
+                break;
+            case MqttPacketWithIdentifier acknowledgement:
+                broker.Acknowledge(client, acknowledgement);
+                break;
+            default:
+                client.Writer.Send(MqttPingRespPacket.Instance);
+                break;
         }
     }
 
@@ -254,14 +241,14 @@ internal sealed partial class MqttConnection : IDisposable
     {
         if (_unread is { } end)
         {
-            _input.AdvanceTo(end);
+            transport.Input.AdvanceTo(end);
         }
 
-        using CancellationTokenSource silence = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        for (ReadResult read = default; !read.IsCompleted; _input.AdvanceTo(read.Buffer.End))
+        using CancellationTokenSource silence = time.StartTimeout(LingerSilence, cancellationToken);
+        for (ReadResult read = default; !read.IsCompleted; transport.Input.AdvanceTo(read.Buffer.End))
         {
             silence.CancelAfter(LingerSilence);
-            read = await _input.ReadAsync(silence.Token);
+            read = await transport.Input.ReadAsync(silence.Token);
         }
     }
 
@@ -272,8 +259,8 @@ internal sealed partial class MqttConnection : IDisposable
             SayGoodbye(refusal);
         }
 
-        _writer.Complete();
-        _ = _reading.CancelAsync(); // The reading task must not go on under the state's lock.
+        client.Writer.Complete();
+        _ = reading.CancelAsync(); // The reading task must not go on under the state's lock.
     }
 
     /// <summary>Tells the client the reason, where its version of MQTT has a way.</summary>
@@ -281,7 +268,7 @@ internal sealed partial class MqttConnection : IDisposable
     {
         if (refusal.Reason is not (Reason.ShuttingDown or Reason.TakenOver))
         {
-            _hub.Monitoring.OnRefused(Name, refusal.Message);
+            monitoring.OnRefused(terms.Name, refusal.Message);
         }
 
         MqttConnectReturnCode? older = refusal.Reason switch
@@ -294,19 +281,16 @@ internal sealed partial class MqttConnection : IDisposable
             Reason.ServerUnavailable or Reason.QuotaExceeded => MqttConnectReturnCode.ConnectionRefusedServerUnavailable,
             _ => null,
         };
-        if (_client.IsAccepted && _codec.IsV5)
+        if (client.IsAccepted && codec.IsV5)
         {
-            _writer.Send(new MqttDisconnectPacket { ReasonCode = (MqttDisconnectReasonCode)refusal.Reason, ReasonString = TextOf(refusal) });
+            client.Writer.Send(new MqttDisconnectPacket { ReasonCode = (MqttDisconnectReasonCode)refusal.Reason, ReasonString = refusal.Text });
         }
-        else if (!_client.IsAccepted && _codec.HasVersion && (_codec.IsV5 || older is not null))
+        else if (!client.IsAccepted && codec.HasVersion && (codec.IsV5 || older is not null))
         {
-            MqttConnAckPacket answer = ConnAck();
+            MqttConnAckPacket answer = session.ConnAck();
             answer.ReasonCode = (MqttConnectReasonCode)(refusal.Reason is Reason.ShuttingDown or Reason.TakenOver ? Reason.ServerUnavailable : refusal.Reason);
-            (answer.ReturnCode, answer.ReasonString) = (older ?? default, TextOf(refusal));
-            _writer.Send(answer);
+            (answer.ReturnCode, answer.ReasonString) = (older ?? default, refusal.Text);
+            client.Writer.Send(answer);
         }
     }
-
-    private static string TextOf(MqttRefusal refusal) =>
-        Protocol.Model.PlainText.Escape(refusal.Message[..Math.Min(refusal.Message.Length, 400)]);
 }

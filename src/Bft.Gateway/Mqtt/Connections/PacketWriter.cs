@@ -12,7 +12,8 @@ internal readonly record struct Sending(
         false, List<uint>? SubscriptionIds = null);
 
 /// <summary>Writes one connection's answers and messages. It takes messages only as fast as the client reads them.</summary>
-internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter output, Action onDrained)
+internal sealed class PacketWriter(
+    Broker broker, MessageMap messages, Monitoring monitoring, PacketCodec codec, PipeWriter output, Action onDrained)
 {
     private const int BytesPerFlush = 64 * 1024;
 
@@ -98,9 +99,9 @@ internal sealed class PacketWriter(Broker broker, PacketCodec codec, PipeWriter 
 
     private void Write(Attachment client, Sending message)
     {
-        if (TryWrite(broker.Messages.ToPacket(message, codec.IsV5)) || TryWrite(broker.Messages.ToPacket(message, codec.IsV5, mayNamePublisher: false)))
+        if (TryWrite(messages.ToPacket(message, codec.IsV5)) || TryWrite(messages.ToPacket(message, codec.IsV5, mayNamePublisher: false)))
         {
-            broker.Hub.Monitoring.OnDelivered();
+            monitoring.OnDelivered();
             return;
         }
 

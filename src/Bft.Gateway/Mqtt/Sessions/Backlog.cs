@@ -10,17 +10,19 @@ internal sealed class Backlog : ISaved
 
     private readonly DeliveryQueue _queue;
     private readonly TopicFeed _feed;
-    private readonly Dictionary<string, Cursor> _starts = new(StringComparer.Ordinal); // bound: Router.Positions
+    private readonly Dictionary<string, Cursor> _starts = new(StringComparer.Ordinal); // bound: QueueMemory.Positions
     private readonly Dictionary<string, (Filter Old, Cursor Until)> _replaced = new(StringComparer.Ordinal); // bound: the same
 
     public Backlog(DeliveryQueue queue, TopicFeed feed, Cursor position)
     {
         (_queue, _feed) = (queue, feed);
         Reader = new FeedReader(feed, position, queue.Wake, _ => HasGap = true);
-        queue.Router.Positions++;
+        queue.Memory.Positions++;
         feed.KeptPositions.Add(position);
         OnChanged();
     }
+
+    public TopicFeed Feed => _feed;
 
     public Topic Topic => _feed.Topic;
 
@@ -36,14 +38,14 @@ internal sealed class Backlog : ISaved
     /// <summary>The messages that it has read in its present turn.</summary>
     public int Steps { get; set; }
 
-    private StateStore State => _queue.Router.Hub.State;
+    private StateStore State => _queue.State;
 
     private string Key => $"{_queue.Key}\0{Topic}";
 
     /// <summary>Keeps a new filter from matching what was published before it.</summary>
     public void Begin(string filter, Cursor? start = null)
     {
-        _queue.Router.Positions += _starts.ContainsKey(filter) ? 0 : 1;
+        _queue.Memory.Positions += _starts.ContainsKey(filter) ? 0 : 1;
         _starts[filter] = start ?? Head;
         OnChanged();
     }
@@ -54,7 +56,7 @@ internal sealed class Backlog : ISaved
         bool isKnown = _replaced.TryGetValue(old.Text, out (Filter Old, Cursor Until) earlier);
         if (!isKnown || Reader.Position.Covers(earlier.Until))
         {
-            _queue.Router.Positions += isKnown ? 0 : 1;
+            _queue.Memory.Positions += isKnown ? 0 : 1;
             _replaced[old.Text] = (old, until ?? Head);
             OnChanged();
         }
@@ -62,7 +64,7 @@ internal sealed class Backlog : ISaved
 
     public void End(string filter)
     {
-        _queue.Router.Positions -= (_starts.Remove(filter) ? 1 : 0) + (_replaced.Remove(filter) ? 1 : 0);
+        _queue.Memory.Positions -= (_starts.Remove(filter) ? 1 : 0) + (_replaced.Remove(filter) ? 1 : 0);
         OnChanged();
     }
 
@@ -92,7 +94,7 @@ internal sealed class Backlog : ISaved
         Reader.Stop();
         _feed.KeptPositions.Remove(Reader.Position);
         IsRemoved = true;
-        _queue.Router.Positions -= 1 + _starts.Count + _replaced.Count;
+        _queue.Memory.Positions -= 1 + _starts.Count + _replaced.Count;
         if (_queue.IsSaved)
         {
             State.CancelSave(this);

@@ -1,5 +1,5 @@
 using System.Text;
-using Bft.Protocol.Model;
+using Bft.Client;
 using Bft.Protocol.Receiving;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
@@ -23,70 +23,53 @@ internal readonly record struct Arrival(MqttSession Session, int Unreleased, Tas
 /// <summary>
 /// Owns all MQTT sessions with their subscriptions, groups and wills. Connections reach them through it. Thread-safe.
 /// </summary>
-internal sealed class Broker
+internal sealed class Broker(
+    SessionFactory factory, SavedSessions savedSessions, Subscriptions subscriptions, Wills wills, MessageMap messageMap, Access access,
+    BftClient cluster, StateStore state, StateLock stateLock, GatewayOptions options, Monitoring monitoring, TimeProvider time)
 {
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(250);
 
-    private readonly Dictionary<string, MqttSession> _sessions; // bound: the limit on sessions
-    private readonly HashSet<MqttSession> _expiring; // bound: the sessions
+    private readonly HashSet<MqttSession> _expiring = []; // bound: the sessions
     private readonly Dictionary<string, MqttSession> _durable = new(StringComparer.Ordinal); // by origin; bound: the sessions
-    private readonly EarlierMessages _earlier;
-    private readonly Router _router;
-    private readonly Subscriptions _subscriptions;
-    private readonly Wills _wills;
-    private readonly Signal _due = new();
+    private readonly Signal _due = subscriptions.Due;
+    private Dictionary<string, MqttSession> _sessions = []; // bound: the limit on sessions
 
-    /// <summary>The caller must hold the state's lock, because this restores the sessions.</summary>
-    public Broker(Hub hub)
+    public int SessionCount => _sessions.Count;
+
+    private bool HasDeadlines => _expiring.Count > 0 || wills.HasDelayed;
+
+    /// <summary>Tells whether a recipient of undelivered messages is a session or a shared group.</summary>
+    public static bool IsQueueKey(string recipient) =>
+        recipient.Split('/', 2) is [var kind, _] && (kind == MqttSession.Kind.Name || kind == SharedGroup.Kind);
+
+    /// <summary>The caller must hold the state's lock.</summary>
+    public void Load()
     {
-        (Hub, Messages, _router) = (hub, new MessageMap(hub), new Router(hub));
-        _earlier = new EarlierMessages(hub);
-        (_wills, _subscriptions) = (new Wills(hub, Messages, _earlier), new Subscriptions(_router, _due.Set));
-        _sessions = new SavedSessions(_router, _subscriptions).Load();
-        _expiring = [.. _sessions.Values.Where(session => session.ExpirySeconds != uint.MaxValue)];
+        _sessions = savedSessions.Load();
+        _expiring.UnionWith(_sessions.Values.Where(session => session.ExpirySeconds != uint.MaxValue));
         foreach (MqttSession session in _sessions.Values)
         {
             _durable[KeyOf(session.Queue.Origin)] = session;
         }
 
         Regroup();
-        _wills.Load(_sessions.ContainsKey);
-        hub.Monitoring.Gauge("bft_gateway_sessions", () => _sessions.Count, "MQTT sessions, connected or not.");
-        hub.Monitoring.Gauge("bft_gateway_subscriptions", () => _subscriptions.Count, "The filters of all MQTT sessions.");
-        hub.Monitoring.Gauge(
-            "bft_gateway_queued_bytes", () => _router.QueuedBytes, "The memory of the messages that wait for MQTT sessions.");
-        hub.OnRead += (feed, entry) => Messages.ReportLosses(feed, entry, hasSubscribers: _subscriptions.Count > 0);
-        hub.OnRead += _router.Route;
-        hub.OnRead += (_, entry) => ReadMark(entry);
-        hub.OnRead += (_, entry) => _wills.OnRead(entry);
-        hub.OnGap += _router.OnGap;
-        hub.OnPurged += OnPurged;
-        hub.Access.Changed += OnUsersChanged;
-        hub.OnTopicsChanged += Regroup;
+        wills.Load(_sessions.ContainsKey);
     }
 
-    public Hub Hub { get; }
-
-    public MessageMap Messages { get; }
-
-    public int WillsSending => Hub.StateLock.Locked(() => _wills.Sending);
-
-    private bool HasDeadlines => _expiring.Count > 0 || _wills.HasDelayed;
-
-    public async Task RunAsync()
+    public async Task RunAsync(CancellationToken cancellationToken)
     {
-        await using ITimer timer = Hub.Time.SetEvery(Tick, _due);
+        await using ITimer timer = time.SetEvery(Tick, _due);
         bool isTicking = true;
-        for (long tickAt = 0; !Hub.Stopping.IsCancellationRequested;)
+        for (long tickAt = 0; !cancellationToken.IsCancellationRequested;)
         {
-            await _due.WaitAsync(Hub.Stopping).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            using (Hub.StateLock.Enter())
+            await _due.WaitAsync(cancellationToken).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            using (stateLock.Enter())
             {
-                _subscriptions.Distribute();
-                if (Hub.Time.MonotonicMs >= tickAt)
+                subscriptions.Distribute();
+                if (time.MonotonicMs >= tickAt)
                 {
-                    tickAt = Hub.Time.MonotonicMs + ((long)Tick.TotalMilliseconds / 2);
-                    _wills.SendDue();
+                    tickAt = time.MonotonicMs + ((long)Tick.TotalMilliseconds / 2);
+                    wills.SendDue();
                     Array.ForEach([.. _expiring.Where(session => session.IsExpired)], Remove);
                 }
 
@@ -100,42 +83,29 @@ internal sealed class Broker
         }
     }
 
-    /// <summary>G11: offers the queues the messages that earlier runs could not pass on.</summary>
-    public async Task RetryUndeliveredAsync()
+    /// <summary>G11: gives a queue a message that an earlier run could not pass on. The caller must hold the state's lock.</summary>
+    public void OfferAgain(string key, Entry entry)
     {
-        try
-        {
-            foreach (Topic topic in Hub.StateLock.Locked(Hub.Undelivered.Topics.ToArray))
-            {
-                await Hub.Undelivered.RetryAsync(
-                    topic, recipient => recipient is not UndeliveredMessages.VirtualHost, Offer, Hub.Stopping);
-            }
-        }
-        catch (OperationCanceledException) when (Hub.Stopping.IsCancellationRequested)
-        {
-            // The next run tries the rest.
-        }
-
-        void Offer(string key, Entry entry) => (key.Split('/', 2) is [var kind, var clientId] && kind == MqttSession.Kind.Name
+        DeliveryQueue? queue = key.Split('/', 2) is [var kind, var clientId] && kind == MqttSession.Kind.Name
             ? _sessions.GetValueOrDefault(clientId)?.Queue
-            : _subscriptions.Groups.FirstOrDefault(group => group.Queue.Key == key)?.Queue)?.OfferAgain(entry);
+            : subscriptions.Groups.FirstOrDefault(group => group.Queue.Key == key)?.Queue;
+        queue?.OfferAgain(entry);
     }
 
-    /// <summary>The caller must hold the state's lock.</summary>
     public void FreeExpired()
     {
-        foreach (DeliveryQueue queue in _sessions.Values.Select(session => session.Queue)
-            .Concat(_subscriptions.Groups.Select(group => group.Queue)))
+        using (stateLock.Enter())
         {
-            queue.FreeExpired();
+            foreach (DeliveryQueue queue in _sessions.Values.Select(session => session.Queue)
+                .Concat(subscriptions.Groups.Select(group => group.Queue)))
+            {
+                queue.FreeExpired();
+            }
         }
     }
 
-    /// <summary>Completes when the wills that are due have been published.</summary>
-    public Task WhenWillsSentAsync() => Hub.StateLock.Locked(() => _wills.Sent);
-
     /// <summary>Lets a client's earlier connection read what it has received, and end. Call it before <see cref="Connect"/>.</summary>
-    public Task TakeOverAsync(string clientId, User user) => Hub.StateLock.Locked(() =>
+    public Task TakeOverAsync(string clientId, User user) => stateLock.Locked(() =>
     {
         Attachment? old = _sessions.GetValueOrDefault(clientId) is { } session && MayTake(session, user) ? session.Client : null;
         old?.Leave(MqttRefusal.TakenOver);
@@ -147,30 +117,30 @@ internal sealed class Broker
     public (bool IsPresent, Task Saved) Connect(
         Attachment client, string clientId, bool isClean, uint expiry, int window, Will? will)
     {
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
-            User user = client.User = Hub.Access.Renew(client.User)
+            User user = client.User = access.Renew(client.User)
                 ?? throw new MqttRefusal(Reason.BadPassword, "The user has just been changed.");
             MqttSession? old = client.IsEnded ? throw new OperationCanceledException() : _sessions.GetValueOrDefault(clientId);
-            if (old is null ? _sessions.Count >= Hub.Limits.Sessions : !MayTake(old, user))
+            if (old is null ? _sessions.Count >= options.Limits.Sessions : !MayTake(old, user))
             {
                 throw old is null
                     ? new MqttRefusal(Reason.QuotaExceeded, $"The gateway has {_sessions.Count} sessions. Raise --limit sessions.")
                     : new MqttRefusal(Reason.NotAuthorized, "The client identifier belongs to another user.");
             }
 
-            if (!Hub.State.HasRoom && (will is not null || (expiry > 0 && old is null)))
+            if (!state.HasRoom && (will is not null || (expiry > 0 && old is null)))
             {
-                throw new MqttRefusal(Reason.QuotaExceeded, Hub.NoRoomForState);
+                throw new MqttRefusal(Reason.QuotaExceeded, StateStore.NoRoom);
             }
 
-            Messages.IsInUse = true;
+            messageMap.IsInUse = true;
             End(old?.Client, MqttRefusal.TakenOver);
             bool isPresent = !isClean && old is { IsRemoved: false, IsExpired: false, IsLost: false } && old.User.Name == user.Name;
-            if (isPresent && !_subscriptions.Allows(old!, user))
+            if (isPresent && !subscriptions.Allows(old!, user))
             {
                 isPresent = false;
-                Hub.Monitoring.OnSessionRevoked(clientId);
+                monitoring.OnSessionRevoked(clientId);
             }
 
             if (!isPresent && old is not null)
@@ -178,31 +148,32 @@ internal sealed class Broker
                 Remove(old);
             }
 
-            MqttSession session = client.Session = _sessions[clientId] = isPresent ? old! : new(_router, clientId, user, isDurable: expiry > 0);
+            MqttSession session = client.Session = _sessions[clientId] =
+                isPresent ? old! : factory.CreateSession(clientId, user, isDurable: expiry > 0);
             if (session.Queue.IsSaved)
             {
                 _durable[KeyOf(session.Queue.Origin)] = session;
             }
 
             bool isUnchanged = isPresent ? session.ExpirySeconds == expiry : old?.Queue.IsSaved != true && expiry == 0;
-            isUnchanged &= !_wills.Cancel(clientId) && will is null;
+            isUnchanged &= !wills.Cancel(clientId) && will is null;
             _expiring.Remove(session);
-            (session.ExpirySeconds, client.Predecessor) = (expiry, _wills.Predecessor(clientId));
+            (session.ExpirySeconds, client.Predecessor) = (expiry, wills.Predecessor(clientId));
             session.SetUser(user);
             session.Attach(client, window);
             if (will is not null)
             {
-                _wills.Register(client.Will = will with { Origin = session.Queue.IsSaved ? session.Queue.Origin : null });
+                wills.Register(client.Will = will with { Origin = session.Queue.IsSaved ? session.Queue.Origin : null });
             }
 
-            return (isPresent, isUnchanged ? Task.CompletedTask : Hub.State.SaveAsync());
+            return (isPresent, isUnchanged ? Task.CompletedTask : state.SaveAsync());
         }
     }
 
     /// <summary>Sends an answer that has waited for a commit, and lets messages follow it.</summary>
     public void Resume(Attachment client, MqttPacket answer)
     {
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             if (!client.IsEnded)
             {
@@ -215,24 +186,24 @@ internal sealed class Broker
     /// <summary>Adds a filter. No message is sent from now until <see cref="Resume"/>, or it would overtake the answer.</summary>
     public MqttSubscribeReasonCode Subscribe(Attachment client, MqttTopicFilter filter, uint id)
     {
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             client.IsDelivering = false;
-            return _subscriptions.Subscribe(client.Session ?? throw new OperationCanceledException(), filter, id);
+            return subscriptions.Subscribe(client.Session ?? throw new OperationCanceledException(), filter, id);
         }
     }
 
     public bool Unsubscribe(Attachment client, string filter) =>
-        Hub.StateLock.Locked(() => _subscriptions.Unsubscribe(client.Session ?? throw new OperationCanceledException(), filter));
+        stateLock.Locked(() => subscriptions.Unsubscribe(client.Session ?? throw new OperationCanceledException(), filter));
 
     /// <summary>Completes when the changes of a durable session would survive a crash.</summary>
     public Task SaveAsync(Attachment client) =>
-        Hub.StateLock.Locked(() => client.Session is { Queue.IsSaved: true } ? Hub.State.SaveAsync() : Task.CompletedTask);
+        stateLock.Locked(() => client.Session is { Queue.IsSaved: true } ? state.SaveAsync() : Task.CompletedTask);
 
     /// <summary>Applies an acknowledgement, and answers it.</summary>
     public void Acknowledge(Attachment client, MqttPacketWithIdentifier packet)
     {
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             if (client.Session is { } session && AnswerTo(packet, session) is { } answer)
             {
@@ -244,20 +215,20 @@ internal sealed class Broker
     /// <summary>Frees the place of a message that exceeds the client's maximum packet size, so that later ones do not wait.</summary>
     public void OnOversized(Attachment client, Sending message)
     {
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             if (client.Session is not { } session)
             {
                 return; // The message is back in its queue.
             }
 
-            if (!Hub.Options.DiscardsUndelivered && session.TrySetAside(message.PacketId))
+            if (!options.DiscardsUndelivered && session.TrySetAside(message.PacketId))
             {
-                Hub.Monitoring.OnOversized(message.Entry.Name!, session.ClientId);
+                monitoring.OnOversized(message.Entry.Name!, session.ClientId);
                 return;
             }
 
-            Hub.Monitoring.OnDropped(
+            monitoring.OnDropped(
                 message.Entry.Topic, $"'{message.Entry.Name}' exceeds the maximum packet size of a client, which does not get it.");
             session.OnAcknowledged(message.PacketId, isComplete: true);
         }
@@ -267,7 +238,7 @@ internal sealed class Broker
     public Task ReleaseAsync(Attachment client, ushort packetId)
     {
         Task saved;
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             MqttSession session = client.Session ?? throw new OperationCanceledException();
             if (!session.Unreleased.TryRelease(packetId))
@@ -282,17 +253,14 @@ internal sealed class Broker
         return saved;
     }
 
-    /// <summary>Completes when it is known whether an earlier run has published a packet that the client repeats.</summary>
-    public Task LearnOfRepeatAsync(Attachment client, ushort packetId, string name) => Hub.StateLock.Locked(() =>
-        client.Session is { Unreleased: { MayLackEarlier: true } ids } && !ids.TryFind(packetId, out _)
-            && Hub.Names.Resolve(name) is var (topic, _) && client.User.MayPublish(topic) && Hub.Writer.MayPublish(topic)
-            ? _earlier.WhenReadAsync(topic)
-            : Task.CompletedTask);
+    /// <summary>Tells whether an earlier run may have published a packet that the client repeats.</summary>
+    public bool MayLackOriginal(Attachment client, ushort packetId) =>
+        stateLock.Locked(() => client.Session is { Unreleased: { MayLackEarlier: true } ids } && !ids.TryFind(packetId, out _));
 
     /// <summary>Returns null if the connection has ended.</summary>
     public Arrival? BeforePublish(Attachment client, ushort packetId, int qos, string name)
     {
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             if (client.Session is not { } session)
             {
@@ -303,7 +271,7 @@ internal sealed class Broker
             Task? original = qos == 2 && session.Unreleased.TryFind(packetId, out Task? known)
                 ? Task.WhenAll(known, SaveAsync(client))
                 : null;
-            return new Arrival(session, session.Unreleased.Count, original, _wills.DueFor(name))
+            return new Arrival(session, session.Unreleased.Count, original, wills.DueFor(name))
             {
                 Origin = client.IsBridge || session.NoLocalFilters > 0 ? session.Queue.Origin : null,
                 Mark = qos == 2 && original is null ? session.Unreleased.NextMark(packetId) : null,
@@ -314,7 +282,7 @@ internal sealed class Broker
     /// <summary>Notes a new message at QoS 2.</summary>
     public void AddUnreleased(MqttSession session, PacketMark mark, Task certified)
     {
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             session.Unreleased.Add(mark, certified);
         }
@@ -323,7 +291,7 @@ internal sealed class Broker
     /// <summary>Saves the identifier soon, because the next run finds no mark in a topic that the key may not read.</summary>
     public void OnCertified(MqttSession session)
     {
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             session.OnChanged();
         }
@@ -332,7 +300,7 @@ internal sealed class Broker
     /// <summary>Adds the client's next messages to a list, until they have this many bytes.</summary>
     public void Take(Attachment client, List<Sending> messages, int bytes)
     {
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             if (client is not { IsDelivering: true, Session: { } session })
             {
@@ -360,7 +328,7 @@ internal sealed class Broker
     /// Applies a DISCONNECT packet, which may change the expiry. The task completes when its will is gone from the
     /// saved state.
     /// </summary>
-    public Task DisconnectAsync(Attachment client, uint? expiry, bool keepsWill) => Hub.StateLock.Locked(() =>
+    public Task DisconnectAsync(Attachment client, uint? expiry, bool keepsWill) => stateLock.Locked(() =>
     {
         if (client.Session is not { } session)
         {
@@ -371,15 +339,15 @@ internal sealed class Broker
             ? throw new MqttRefusal(Reason.ProtocolError, "A session that began without an expiry interval cannot get one.")
             : expiry ?? session.ExpirySeconds;
         (Will? discarded, client.Will) = keepsWill ? (null, client.Will) : (client.Will, (Will?)null);
-        _wills.Discard(discarded);
+        wills.Discard(discarded);
         End(client, null);
-        return discarded is null ? Task.CompletedTask : Hub.State.SaveAsync();
+        return discarded is null ? Task.CompletedTask : state.SaveAsync();
     });
 
     /// <summary>Ends a connection, unless it has ended already.</summary>
     public void End(Attachment? client, MqttRefusal? refusal)
     {
-        using (Hub.StateLock.Enter())
+        using (stateLock.Enter())
         {
             if (client is not { IsEnded: false })
             {
@@ -391,8 +359,8 @@ internal sealed class Broker
             {
                 client.Session = null;
                 session.Detach();
-                _wills.Discard(client.IsAccepted ? null : client.Will); // A will counts from its CONNACK on.
-                _wills.OnEnded(session.ClientId, client.Drained.Task, client.IsAccepted ? client.Will : null);
+                wills.Discard(client.IsAccepted ? null : client.Will); // A will counts from its CONNACK on.
+                wills.OnEnded(session.ClientId, client.Drained.Task, client.IsAccepted ? client.Will : null);
                 _ = session.ExpirySeconds != uint.MaxValue && _expiring.Add(session);
                 if (session.ExpirySeconds == 0 || session.IsLost)
                 {
@@ -402,6 +370,65 @@ internal sealed class Broker
 
             client.OnEnded(refusal);
             _due.Set();
+        }
+    }
+
+    /// <summary>G10: takes a packet identifier back from its message. The caller must hold the state's lock.</summary>
+    public void ReadMark(Entry entry)
+    {
+        if (PacketMark.TryParse(entry.Header(PacketMark.Header).Span, out ReadOnlySpan<byte> origin) is { } mark
+            && _durable.TryGetValue(KeyOf(origin), out MqttSession? session) && cluster.IsOwn(entry.Publisher)
+            && session.Unreleased.OnRead(mark))
+        {
+            session.OnChanged();
+        }
+    }
+
+    /// <summary>The caller must hold the lock, or a message between two members' moves would go to both groups.</summary>
+    public void Regroup()
+    {
+        foreach (MqttSession member in subscriptions.Groups.SelectMany(group => group.Members).ToHashSet())
+        {
+            subscriptions.Regroup(member);
+        }
+    }
+
+    /// <summary>The caller must hold the state's lock.</summary>
+    public void OnPurged(Cursor kept, ulong? counter)
+    {
+        foreach (MqttSession session in _sessions.Values)
+        {
+            session.Queue.OnPurged(kept, counter, session.Unacknowledged);
+        }
+
+        foreach (SharedGroup group in subscriptions.Groups)
+        {
+            group.Queue.OnPurged(kept, counter, []);
+        }
+    }
+
+    public void OnUsersChanged()
+    {
+        Attachment[] clients;
+        using (stateLock.Enter())
+        {
+            Regroup();
+            clients = [.. _sessions.Values.Select(session => session.Client).OfType<Attachment>()];
+        }
+
+        foreach (Attachment client in clients)
+        {
+            using (stateLock.Enter())
+            {
+                if (client.Session is { } session && access.Renew(client.User) is { } user && subscriptions.Allows(session, user))
+                {
+                    session.SetUser(client.User = user);
+                }
+                else
+                {
+                    End(client, new MqttRefusal(Reason.NotAuthorized, "The user was removed, has a new password, or has lost a right."));
+                }
+            }
         }
     }
 
@@ -421,65 +448,8 @@ internal sealed class Broker
 
     private static string KeyOf(ReadOnlySpan<byte> origin) => Encoding.Latin1.GetString(origin);
 
-    private void ReadMark(Entry entry)
-    {
-        if (PacketMark.TryParse(entry.Header(PacketMark.Header).Span, out ReadOnlySpan<byte> origin) is { } mark
-            && _durable.TryGetValue(KeyOf(origin), out MqttSession? session) && Hub.IsOwn(entry.Publisher)
-            && session.Unreleased.OnRead(mark))
-        {
-            session.OnChanged();
-        }
-    }
-
     private bool MayTake(MqttSession session, User user) =>
-        session.User.Name == user.Name || Hub.Access.Users?.Find(session.User.Name) is null;
-
-    /// <summary>All members move under one lock, or a message in between would go to the old group and to the new one.</summary>
-    private void Regroup()
-    {
-        foreach (MqttSession member in _subscriptions.Groups.SelectMany(group => group.Members).ToHashSet())
-        {
-            _subscriptions.Regroup(member);
-        }
-    }
-
-    private void OnPurged(Cursor kept, ulong? counter)
-    {
-        foreach (MqttSession session in _sessions.Values)
-        {
-            session.Queue.OnPurged(kept, counter, session.Unacknowledged);
-        }
-
-        foreach (SharedGroup group in _subscriptions.Groups)
-        {
-            group.Queue.OnPurged(kept, counter, []);
-        }
-    }
-
-    private void OnUsersChanged()
-    {
-        Attachment[] clients;
-        using (Hub.StateLock.Enter())
-        {
-            Regroup();
-            clients = [.. _sessions.Values.Select(session => session.Client).OfType<Attachment>()];
-        }
-
-        foreach (Attachment client in clients)
-        {
-            using (Hub.StateLock.Enter())
-            {
-                if (client.Session is { } session && Hub.Access.Renew(client.User) is { } user && _subscriptions.Allows(session, user))
-                {
-                    session.SetUser(client.User = user);
-                }
-                else
-                {
-                    End(client, new MqttRefusal(Reason.NotAuthorized, "The user was removed, has a new password, or has lost a right."));
-                }
-            }
-        }
-    }
+        session.User.Name == user.Name || access.Users?.Find(session.User.Name) is null;
 
     private void Remove(MqttSession session)
     {
@@ -490,14 +460,14 @@ internal sealed class Broker
 
         if (session.Queue.HasGap)
         {
-            Hub.Monitoring.OnSessionLost(session.ClientId);
+            monitoring.OnSessionLost(session.ClientId);
         }
 
         _sessions.Remove(session.ClientId);
         _durable.Remove(KeyOf(session.Queue.Origin));
         _expiring.Remove(session);
-        Array.ForEach([.. session.Filters.Keys], filter => _subscriptions.Unsubscribe(session, filter));
+        Array.ForEach([.. session.Filters.Keys], filter => subscriptions.Unsubscribe(session, filter));
         session.Remove();
-        _wills.Send(session.ClientId);
+        wills.Send(session.ClientId);
     }
 }

@@ -8,14 +8,11 @@ namespace Bft.Gateway;
 /// New messages wait here while there is room. Beyond that, the queue keeps only its position in the topic, and reads on
 /// from there when its client does. So a client that is slow or away loses nothing, and holds little memory.
 /// </remarks>
-/// <param name="router">The filters, and the memory of all queues.</param>
-/// <param name="key">Names the queue in the saved state.</param>
-/// <param name="wake">Is called when there may be more to take. It must only signal.</param>
-internal sealed class DeliveryQueue(Router router, string key, Action wake)
+internal sealed class DeliveryQueue(
+    Router router, QueueMemory memory, SerialNumbers numbers, RetainedStore retained, UndeliveredMessages undelivered, StateStore state,
+    Monitoring monitoring, TimeProvider time, string key, Action wake)
 {
     public static readonly ValueKind<bool> GapKind = new("gap", StateJson.Default.Boolean);
-
-    private const int BytesMin = 8 * 1024;
 
     /// <summary>One call looks at this many messages at most, because it holds the lock.</summary>
     private const int StepsPerCall = 1000;
@@ -26,16 +23,22 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
 
     private readonly Queue<Outgoing> _waiting = new(); // bound: Allowance
     private PriorityQueue<Outgoing, long>? _returned; // bound: what was in flight
-    private OrderedDictionary<Topic, Backlog>? _backlogs; // bound: Router.Positions
+    private OrderedDictionary<Topic, Backlog>? _backlogs; // bound: QueueMemory.Positions
     private OrderedDictionary<string, RetainedRun>? _retained; // bound: the filters
     private long _bytes;
     private DateTimeOffset? _sweepAt;
     private int _turn;
 
-    public Router Router => router;
+    /// <summary>Its messages and positions count themselves here.</summary>
+    public QueueMemory Memory => memory;
 
+    /// <summary>Its messages and positions save themselves here.</summary>
+    public StateStore State => state;
+
+    /// <summary>Names it in the saved state.</summary>
     public string Key => key;
 
+    /// <summary>Is called when there may be more to take. It must only signal.</summary>
     public Action Wake => wake;
 
     public required bool IsSaved { get; init; }
@@ -59,10 +62,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
 
     public bool HasReturned => _returned?.Count > 0;
 
-    /// <summary>A queue's share shrinks with the free memory. Those whose clients are away leave half of it to the others.</summary>
-    public long Allowance => router.Hub.Limits.QueuedBytes is var limit && IsOnline
-        ? Math.Max((limit - router.QueuedBytes) / 8, Math.Min(Limits.GuaranteedBytes, limit / 8))
-        : ((limit / 2) - router.QueuedBytes) / 8;
+    public long Allowance => memory.AllowanceOf(IsOnline);
 
     /// <summary>The topics of all that it holds.</summary>
     public IEnumerable<Topic> Topics =>
@@ -78,7 +78,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
 
     private IEnumerable<Outgoing> Held => _waiting.Concat(_returned?.UnorderedItems.Select(item => item.Element) ?? []);
 
-    private StateStore State => router.Hub.State;
+    public long NextNumber() => numbers.Next();
 
     /// <summary>Tells whether a new message of a topic belongs here now.</summary>
     public bool Takes(Topic topic) => !HasGap && _backlogs?.ContainsKey(topic) != true && MayHold(topic);
@@ -93,17 +93,17 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         }
 
         // A new message must not overtake an older retained one that is still to come.
-        if ((_bytes < Allowance || IsWithinMinimum(outgoing)) && !(_retained?.Count > 0))
+        if ((_bytes < Allowance || memory.IsWithinMinimum(_bytes + outgoing.Entry.Bytes)) && !(_retained?.Count > 0))
         {
             Add(outgoing);
         }
-        else if (router.Positions < router.Hub.Limits.Subscriptions)
+        else if (memory.HasRoomForPosition)
         {
             FallBehind(feed, feed.Head.Copy());
         }
         else
         {
-            router.Hub.Monitoring.OnDropped(
+            monitoring.OnDropped(
                 feed.Topic, "too many sessions are behind in too many topics. Raise --limit subscriptions.");
             OnGap();
         }
@@ -126,7 +126,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         }
         else
         {
-            router.Hub.Undelivered.Keep(key, entry, "its queue is full");
+            undelivered.Keep(key, entry, "its queue is full");
         }
     }
 
@@ -165,7 +165,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
 
     /// <summary>Adds the retained messages that match a filter. Those that have no room now follow later.</summary>
     public void SendRetained(Filter filter) => SendRetained(new RetainedRun(
-        this, filter, [.. Backlogs.Where(backlog => router.Spans(filter, backlog.Topic)).Select(backlog => (backlog, backlog.Head))]));
+        this, retained, filter, [.. Backlogs.Where(backlog => router.Spans(filter, backlog.Topic)).Select(backlog => (backlog, backlog.Head))]));
 
     public void SendRetained(RetainedRun run)
     {
@@ -186,7 +186,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     /// <summary>Gives up the messages that have expired, so that they do not take the room of others.</summary>
     public void FreeExpired()
     {
-        if (_sweepAt is null || _sweepAt > router.Hub.Time.GetUtcNow())
+        if (_sweepAt is null || _sweepAt > time.GetUtcNow())
         {
             return;
         }
@@ -198,7 +198,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         Array.ForEach(Array.FindAll(returned, IsKept), Return);
 
         // A sweep looks at every message, so it runs at most once a second.
-        DateTimeOffset soonest = router.Hub.Time.GetUtcNow().AddSeconds(1);
+        DateTimeOffset soonest = time.GetUtcNow().AddSeconds(1);
         _sweepAt = _sweepAt < soonest ? soonest : _sweepAt;
     }
 
@@ -261,7 +261,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         HasGap = true;
         if (IsSaved)
         {
-            State.Put(GapKind, key, true);
+            state.Put(GapKind, key, true);
         }
 
         wake();
@@ -272,7 +272,7 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     {
         foreach (Topic barred in old.Topics.Distinct().Where(topic => !MayHold(topic)))
         {
-            router.Hub.Monitoring.OnDropped(barred, "it waited for a shared subscription that may no longer read the topic.");
+            monitoring.OnDropped(barred, "it waited for a shared subscription that may no longer read the topic.");
         }
 
         ILookup<bool, Outgoing> allowed = old.Held.ToLookup(outgoing => MayHold(outgoing.Entry.Topic));
@@ -289,11 +289,11 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
         {
             Backlog? own = _backlogs?.GetValueOrDefault(backlog.Topic);
             own?.Remove();
-            FallBehind(router.Hub.Topics.Find(backlog.Topic)!, backlog.Reader.Position.Lowest((own ?? backlog).Reader.Position));
+            FallBehind(backlog.Feed, backlog.Reader.Position.Lowest((own ?? backlog).Reader.Position));
             wake();
         }
 
-        router.Hub.Undelivered.OnEnded(old.Key, successor: key);
+        undelivered.OnEnded(old.Key, successor: key);
         if (old.HasGap)
         {
             OnGap();
@@ -312,16 +312,12 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
 
         _waiting.Clear();
         (_backlogs, _returned, _bytes) = (null, null, 0);
-        router.Hub.Undelivered.OnEnded(key);
+        undelivered.OnEnded(key);
         if (IsSaved && HasGap)
         {
-            State.Delete(GapKind, key);
+            state.Delete(GapKind, key);
         }
     }
-
-    /// <summary>A few small messages have room even if others have taken all, so that they do not depend on retention.</summary>
-    private bool IsWithinMinimum(Outgoing outgoing) => router.Hub.Limits.QueuedBytes is var limit
-        && _bytes + outgoing.Entry.Bytes <= Math.Min(BytesMin, limit / 8) && router.QueuedBytes < 2 * limit;
 
     private void Add(Outgoing outgoing)
     {
@@ -350,14 +346,14 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     private bool IsKept(Outgoing outgoing)
     {
         if (outgoing.Entry is { Name: not null, IsPurged: false }
-            && (outgoing.PacketId != 0 || !outgoing.Entry.IsHidden(router.Hub.Time)))
+            && (outgoing.PacketId != 0 || !outgoing.Entry.IsHidden(time)))
         {
             return true;
         }
 
         if (outgoing.Entry is { Name: { } name, IsPurged: false })
         {
-            router.Hub.Monitoring.OnExpired(name, key);
+            monitoring.OnExpired(name, key);
         }
 
         outgoing.Release();
@@ -447,9 +443,9 @@ internal sealed class DeliveryQueue(Router router, string key, Action wake)
     {
         foreach (Filter filter in _retained?.Count > 0 ? router.Matching(this, entry) : [])
         {
-            if (_retained!.GetValueOrDefault(filter.Text)?.TakeBefore(entry) is { } retained)
+            if (_retained!.GetValueOrDefault(filter.Text)?.TakeBefore(entry) is { } earlier)
             {
-                Add(retained);
+                Add(earlier);
             }
         }
     }

@@ -12,6 +12,7 @@ internal sealed class MqttSession : ISaved
     private readonly Dictionary<ushort, Outgoing?> _inFlight = []; // bound: Limits.InFlight; null awaits only a PUBCOMP
     private readonly Queue<Outgoing> _assigned = new(); // bound: Limits.SharedInFlight
     private readonly List<Outgoing> _oversized = []; // for this connection; bound: they count as bytes in flight
+    private readonly TimeProvider _time;
     private int _window;
     private int _shared;
     private bool _wasShared;
@@ -20,16 +21,13 @@ internal sealed class MqttSession : ISaved
     // A late acknowledgement from before a crash must not fit a new message.
     private int _lastId = RandomNumberGenerator.GetInt32(ushort.MaxValue);
 
-    public MqttSession(Router router, string clientId, User user, bool isDurable, byte[]? origin = null)
+    public MqttSession(string clientId, User user, RunId run, TimeProvider time, Func<Action, DeliveryQueue> createQueue)
     {
-        (ClientId, User) = (clientId, user);
-        Unreleased = new UnreleasedIds(router.Hub.OwnTopic?.Role.Id ?? default);
-        Queue = new DeliveryQueue(router, $"{Kind}/{clientId}", Wake)
-        {
-            IsSaved = isDurable,
-            Read = user.Read,
-            Origin = origin ?? System.Text.Encoding.ASCII.GetBytes(RandomNumberGenerator.GetHexString(16)),
-        };
+        _time = time;
+        ClientId = clientId;
+        User = user;
+        Unreleased = new UnreleasedIds(run);
+        Queue = createQueue(Wake);
     }
 
     public string ClientId { get; }
@@ -58,7 +56,7 @@ internal sealed class MqttSession : ISaved
 
     public bool IsExpired => ExpirySeconds != uint.MaxValue && OfflineSince?.AddSeconds(ExpirySeconds) <= Now;
 
-    private DateTimeOffset Now => Queue.Router.Hub.Time.GetUtcNow();
+    private DateTimeOffset Now => _time.GetUtcNow();
 
     /// <summary>Whether messages are lost, and the client has all that came before them.</summary>
     public bool IsLost => Queue is { HasGap: true, IsEmpty: true } && _inFlight.Count == 0 && _assigned.Count == 0;
@@ -70,7 +68,7 @@ internal sealed class MqttSession : ISaved
 
     private bool HasRoom => _inFlight.Count < _window && _bytesInFlight < Math.Min(Limits.InFlightBytes, Queue.Allowance);
 
-    private StateStore State => Queue.Router.Hub.State;
+    private StateStore State => Queue.State;
 
     public void Wake() => Client?.Writer.Wake();
 

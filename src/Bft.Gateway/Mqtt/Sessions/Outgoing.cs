@@ -32,7 +32,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     /// <summary>Is 0 until the message is sent. A session keeps it for a repeat.</summary>
     public ushort PacketId { get; set; }
 
-    private Hub Hub => Queue.Router.Hub;
+    private StateStore State => Queue.State;
 
     public static Outgoing Restore(DeliveryQueue queue, Entry entry, long number, Saved saved)
     {
@@ -62,7 +62,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     /// <summary>Is called when it enters its queue.</summary>
     public void Hold()
     {
-        Number = Hub.NextNumber();
+        Number = Queue.NextNumber();
         Count(1);
         OnChanged();
     }
@@ -78,7 +78,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     {
         if (Queue.IsSaved && !entry.IsPurged)
         {
-            Hub.State.SaveLater(this);
+            State.SaveLater(this);
         }
     }
 
@@ -100,16 +100,16 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     {
         if (Queue.IsSaved)
         {
-            Hub.State.CancelSave(this);
+            State.CancelSave(this);
         }
 
         if (_isSaved)
         {
             _isSaved = false;
-            Hub.State.Delete(Kind, KeyOf(Number));
+            State.Delete(Kind, KeyOf(Number));
             if (--entry.SavedHolders == 0)
             {
-                Hub.State.Delete(MessageKind, KeyOf(entry.SavedAs));
+                State.Delete(MessageKind, KeyOf(entry.SavedAs));
             }
         }
     }
@@ -119,13 +119,13 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
         if (!_isSaved && entry.SavedHolders++ == 0)
         {
             Message message = entry.SavedMessage;
-            Hub.State.Put(MessageKind, KeyOf(entry.SavedAs = Hub.NextNumber()), new SavedMessage(
+            State.Put(MessageKind, KeyOf(entry.SavedAs = Queue.NextNumber()), new SavedMessage(
                 entry.Topic.Name, entry.Publisher.ToString(), message.Subject, message.ContentType, message.Headers
                     ?? [], message.Payload, entry.Counter));
         }
 
         _isSaved = true;
-        Hub.State.Put(Kind, KeyOf(Number), new Saved(
+        State.Put(Kind, KeyOf(Number), new Saved(
             Queue.Key, entry.SavedAs, Qos, IsRetained, IsRepeat || PacketId != 0, SubscriptionIds?.ToArray(), Queue.IsShared ? default : PacketId));
     }
 
@@ -134,7 +134,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     private void Count(int change)
     {
         bool isOnly = (entry.Holders += change) == Math.Max(change, 0);
-        Queue.Router.QueuedBytes += change * (Overhead + (isOnly ? entry.Bytes : 0));
+        Queue.Memory.QueuedBytes += change * (Overhead + (isOnly ? entry.Bytes : 0));
     }
 
     internal sealed record Saved(

@@ -5,14 +5,16 @@ namespace Bft.Gateway;
 /// <summary>The retained messages that a new filter has still to get. Callers must hold the state's lock.</summary>
 /// <remarks>Each one comes after the older messages of its name that wait in a backlog, and before the newer ones.</remarks>
 /// <param name="queue">The session's queue.</param>
+/// <param name="store">Has the messages.</param>
 /// <param name="filter">The new filter.</param>
 /// <param name="older">The queue's backlogs, each with the end that its topic had when the filter was added.</param>
-internal sealed class RetainedRun(DeliveryQueue queue, Filter filter, (Backlog Backlog, Cursor End)[] older) : ISaved
+internal sealed class RetainedRun(DeliveryQueue queue, RetainedStore store, Filter filter, (Backlog Backlog, Cursor End)[] older)
+    : ISaved
 {
     public static readonly ValueKind<Saved> Kind = new("retained-due", MqttStateJson.Default.SavedRetainedRun);
 
     /// <summary>A message that is retained later comes as an ordinary message.</summary>
-    private readonly long _before = queue.Router.Hub.NextNumber();
+    private readonly long _before = queue.NextNumber();
     private readonly HashSet<string> _takenEarly = new(StringComparer.Ordinal); // bound: the retained messages
     private Queue<string>? _names;
     private string? _last;
@@ -22,13 +24,11 @@ internal sealed class RetainedRun(DeliveryQueue queue, Filter filter, (Backlog B
 
     public bool IsDue => Array.TrueForAll(older, one => one.Backlog.IsRemoved || one.Backlog.Reader.Position.Covers(one.End));
 
-    private Hub Hub => queue.Router.Hub;
-
     private string Key => $"{queue.Key}\0{filter.Text}";
 
-    public static RetainedRun Restore(DeliveryQueue queue, Filter filter, Saved saved)
+    public static RetainedRun Restore(DeliveryQueue queue, RetainedStore store, Filter filter, Saved saved)
     {
-        RetainedRun run = new(queue, filter, [.. saved.Ends.Select(Cursors.Parse).Join(
+        RetainedRun run = new(queue, store, filter, [.. saved.Ends.Select(Cursors.Parse).Join(
             queue.Backlogs, end => end.Topic, backlog => backlog.Topic, (end, backlog) => (backlog, end))]);
         run._takenEarly.UnionWith(saved.TakenEarly);
         run._last = saved.Last;
@@ -39,7 +39,7 @@ internal sealed class RetainedRun(DeliveryQueue queue, Filter filter, (Backlog B
     public bool TryTake(out Outgoing? outgoing)
     {
         outgoing = null;
-        _names ??= new(Hub.Retained.NamesOf(filter.Pattern).Where(IsAhead).Order(StringComparer.Ordinal));
+        _names ??= new(store.NamesOf(filter.Pattern).Where(IsAhead).Order(StringComparer.Ordinal));
         if (!_names.TryDequeue(out string? name))
         {
             return false;
@@ -67,7 +67,7 @@ internal sealed class RetainedRun(DeliveryQueue queue, Filter filter, (Backlog B
     /// <summary>Notes that a name's message is newer than the filter, which its number does not show after a restart.</summary>
     public void OnReplaced(Entry entry)
     {
-        if (queue.IsSaved && IsAhead(entry.Name!) && Hub.Retained.Find(entry.Name!) == entry && _takenEarly.Add(entry.Name!))
+        if (queue.IsSaved && IsAhead(entry.Name!) && store.Find(entry.Name!) == entry && _takenEarly.Add(entry.Name!))
         {
             OnChanged();
         }
@@ -85,31 +85,31 @@ internal sealed class RetainedRun(DeliveryQueue queue, Filter filter, (Backlog B
     {
         if (queue.IsSaved)
         {
-            Hub.State.SaveLater(this);
+            queue.State.SaveLater(this);
         }
     }
 
     public void Remove()
     {
-        Hub.State.CancelSave(this);
+        queue.State.CancelSave(this);
         if (_isSaved)
         {
-            Hub.State.Delete(Kind, Key);
+            queue.State.Delete(Kind, Key);
         }
     }
 
     public void Save()
     {
         _isSaved = true;
-        Hub.State.Put(Kind, Key, new Saved(queue.Key, filter.Text, [.. older.Select(one => one.End.Encode())], _last, [.. _takenEarly]));
+        queue.State.Put(Kind, Key, new Saved(queue.Key, filter.Text, [.. older.Select(one => one.End.Encode())], _last, [.. _takenEarly]));
     }
 
     private bool IsAhead(string name) => string.CompareOrdinal(name, _last) > 0;
 
     private Outgoing? Find(string name)
     {
-        if (Hub.Retained.Find(name) is not { } entry || entry.Number >= _before || !User.Covers(queue.Read, entry.Topic.Name)
-            || User.Withholds(queue.Read, entry))
+        if (store.Find(name) is not { } entry || entry.Number >= _before || !User.Covers(queue.Read, entry.Topic.Name)
+            || entry.IsWithheldFrom(queue.Read))
         {
             return null;
         }

@@ -1,21 +1,14 @@
+using Bft.Client;
 using Bft.Protocol.Model;
 
 namespace Bft.Gateway;
 
 /// <summary>Finds the queues whose filters match a message. Callers must hold the state's lock.</summary>
-internal sealed class Router(Hub hub)
+internal sealed class Router(NameMap names, UndeliveredMessages undelivered, BftClient client)
 {
     private readonly NameTree<Dictionary<DeliveryQueue, Filter>> _filters = new(); // bound: the limit on subscriptions
     private readonly List<Dictionary<DeliveryQueue, Filter>> _matched = [];
     private long _routed;
-
-    public Hub Hub => hub;
-
-    /// <summary>The bytes that all queues hold. A message counts once, however many hold it.</summary>
-    public long QueuedBytes { get; set; }
-
-    /// <summary>The positions that the backlogs of all queues hold.</summary>
-    public int Positions { get; set; }
 
     public void Add(DeliveryQueue queue, Filter filter) => (_filters[filter.Pattern] ??= [])[queue] = filter;
 
@@ -28,13 +21,13 @@ internal sealed class Router(Hub hub)
     }
 
     /// <summary>Tells whether a filter can match messages of a topic.</summary>
-    public bool Spans(Filter filter, Topic topic) => User.Covers([.. hub.Names.SpannedBy(filter.Pattern)], topic.Name);
+    public bool Spans(Filter filter, Topic topic) => User.Covers([.. names.SpannedBy(filter.Pattern)], topic.Name);
 
     /// <summary>Tells the queues that may have wanted messages which retention deleted before the gateway read them.</summary>
     public void OnGap(Topic topic)
     {
         List<Dictionary<DeliveryQueue, Filter>> found = [];
-        _filters.MatchStart(topic == hub.Options.Root ? [] : topic.Name.Split('/'), found);
+        _filters.MatchStart(topic == names.Root ? [] : topic.Name.Split('/'), found);
         foreach (DeliveryQueue queue in found.Where(queues => Spans(queues.Values.First(), topic)).SelectMany(queues => queues.Keys))
         {
             if (queue.Takes(topic))
@@ -88,7 +81,7 @@ internal sealed class Router(Hub hub)
         _matched.Clear();
 
         // A message that has expired is matched too, so that the log can name who missed it. So is one that cannot be read.
-        if ((entry.Error is null && !entry.IsPart ? entry.Name : hub.Names.NameOf(entry.Topic, entry.Message.Subject)) is { } name)
+        if ((entry.Error is null && !entry.IsPart ? entry.Name : names.NameOf(entry.Topic, entry.Message.Subject)) is { } name)
         {
             _filters.Match(name, _matched);
         }
@@ -98,7 +91,7 @@ internal sealed class Router(Hub hub)
     private Outgoing? Choose(DeliveryQueue queue, Entry entry, Backlog? backlog)
     {
         // Only users who may read all dead letters can join a shared group that gets any.
-        if (!queue.IsShared && User.Withholds(queue.Read, entry))
+        if (!queue.IsShared && entry.IsWithheldFrom(queue.Read))
         {
             return null;
         }
@@ -120,12 +113,12 @@ internal sealed class Router(Hub hub)
 
         if (outgoing is not null && queue.IsSaved)
         {
-            hub.Undelivered.Keep(queue.Key, entry, entry.Error ?? Entry.TooLarge);
+            undelivered.Keep(queue.Key, entry, entry.Error ?? Entry.TooLarge);
         }
 
         return null;
     }
 
     private bool IsOwn(DeliveryQueue queue, Entry entry) =>
-        entry.Header(MessageMap.OriginHeader).Span.SequenceEqual(queue.Origin) && hub.IsOwn(entry.Publisher);
+        entry.Header(MessageMap.OriginHeader).Span.SequenceEqual(queue.Origin) && client.IsOwn(entry.Publisher);
 }

@@ -7,36 +7,36 @@ namespace Bft.Gateway;
 
 /// <summary>Restores the MQTT sessions with their filters, groups and queues.</summary>
 /// <remarks>Nothing is committed before all is restored, so a start that is refused leaves the state as it was.</remarks>
-internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
+internal sealed class SavedSessions(
+    SessionFactory factory, Subscriptions subscriptions, TopicSet feeds, RetainedStore retained, EntryDecoder decoder,
+    SerialNumbers numbers, NameMap names, StateStore state, GatewayOptions options, Monitoring monitoring, TimeProvider time)
 {
-    private readonly Hub _hub = router.Hub;
     private readonly Dictionary<string, MqttSession> _sessions = new(StringComparer.Ordinal);
     private Dictionary<string, DeliveryQueue> _queues = new(StringComparer.Ordinal);
 
     public Dictionary<string, MqttSession> Load()
     {
-        _hub.State.Load(MqttSession.Kind, (clientId, saved) =>
+        state.Load(MqttSession.Kind, (clientId, saved) =>
         {
             MqttSession session = Add(
                 clientId, new User(saved.User, [], saved.Read), saved.ExpirySeconds, saved.OfflineSince, saved.Origin);
             session.Unreleased.Restore(saved.Unreleased, saved.Released);
         });
-        _hub.State.Load(Subscriptions.Kind, (key, filter) => subscriptions.Add(
+        state.Load(Subscriptions.Kind, (key, filter) => subscriptions.Add(
             _sessions.GetValueOrDefault(key.Split('\0')[0]) ?? throw new FormatException("Its session is lost."), filter));
         _queues = _sessions.Values.Select(session => session.Queue).Concat(subscriptions.Groups.Select(group => group.Queue))
             .ToDictionary(queue => queue.Key, StringComparer.Ordinal);
         LoadDeliveries();
         LoadPositions();
+        _queues.Clear(); // It would keep the queues of sessions that end later.
         return _sessions;
     }
 
     private MqttSession Add(string clientId, User user, uint expiry, DateTimeOffset? offlineSince, byte[] origin)
     {
-        MqttSession session = _sessions[clientId] = new(router, clientId, user, isDurable: true, origin)
-        {
-            ExpirySeconds = expiry,
-            OfflineSince = offlineSince ?? _hub.Time.GetUtcNow(),
-        };
+        MqttSession session = _sessions[clientId] = factory.CreateSession(clientId, user, isDurable: true, origin);
+        session.ExpirySeconds = expiry;
+        session.OfflineSince = offlineSince ?? time.GetUtcNow();
         if (offlineSince is null)
         {
             session.OnChanged();
@@ -50,7 +50,7 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
     {
         if (!_queues.TryGetValue(queue, out DeliveryQueue? found))
         {
-            _hub.State.Delete(kind, key);
+            state.Delete(kind, key);
         }
 
         return found;
@@ -59,17 +59,17 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
     private void LoadDeliveries()
     {
         Dictionary<long, (string Key, Entry Entry)> messages = [];
-        _hub.State.Load(Outgoing.MessageKind, (key, saved) =>
+        state.Load(Outgoing.MessageKind, (key, saved) =>
         {
             Message message = new(saved.Payload) { Subject = saved.Subject, ContentType = saved.ContentType, Headers = saved.Headers };
             PublicKey publisher = new(Convert.FromHexString(saved.Publisher));
-            Entry entry = _hub.RestoreEntry(new Topic(saved.Topic), publisher, message);
+            Entry entry = decoder.Restore(new Topic(saved.Topic), publisher, message);
             entry.Counter = saved.Counter;
-            messages[entry.SavedAs = _hub.RestoreNumber(key)] = (key, entry);
+            messages[entry.SavedAs = numbers.Restore(key)] = (key, entry);
         });
-        _hub.State.Load(Outgoing.Kind, (key, saved) =>
+        state.Load(Outgoing.Kind, (key, saved) =>
         {
-            long number = _hub.RestoreNumber(key);
+            long number = numbers.Restore(key);
             if (QueueOf(saved.Queue, Outgoing.Kind, key) is not { } queue)
             {
                 return;
@@ -84,7 +84,7 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
             if (entry.Name is null)
             {
                 GiveUpUnserved(entry.Topic);
-                _hub.State.Delete(Outgoing.Kind, key);
+                state.Delete(Outgoing.Kind, key);
                 return;
             }
 
@@ -92,16 +92,16 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
         });
         foreach ((string key, _) in messages.Values.Where(message => message.Entry.SavedHolders == 0))
         {
-            _hub.State.Delete(Outgoing.MessageKind, key);
+            state.Delete(Outgoing.MessageKind, key);
         }
     }
 
     private void LoadPositions()
     {
-        _hub.State.Load(DeliveryQueue.GapKind, (key, _) => QueueOf(key, DeliveryQueue.GapKind, key)?.OnGap());
-        _hub.State.Load(Backlog.Kind, (key, saved) =>
+        state.Load(DeliveryQueue.GapKind, (key, _) => QueueOf(key, DeliveryQueue.GapKind, key)?.OnGap());
+        state.Load(Backlog.Kind, (key, saved) =>
         {
-            _hub.State.Delete(Backlog.Kind, key); // A backlog that goes on saves itself again.
+            state.Delete(Backlog.Kind, key); // A backlog that goes on saves itself again.
             Backlog? backlog = _queues.GetValueOrDefault(saved.Queue) is { } queue ? FallBehind(queue, Cursors.Parse(saved.Cursor)) : null;
             foreach ((string filter, byte[] start) in saved.Starts)
             {
@@ -110,25 +110,25 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
 
             Array.ForEach(saved.Replaced ?? [], one => backlog?.Replace(one.Old, Cursors.Parse(one.Until)));
         });
-        _hub.State.Load(RetainedRun.Kind, (key, saved) =>
+        state.Load(RetainedRun.Kind, (key, saved) =>
         {
-            _hub.State.Delete(RetainedRun.Kind, key);
+            state.Delete(RetainedRun.Kind, key);
             if (_sessions.GetValueOrDefault(saved.Queue.Split('/', 2)[^1]) is { } session
                 && session.Filters.GetValueOrDefault(saved.Filter) is { } filter)
             {
-                session.Queue.SendRetained(RetainedRun.Restore(session.Queue, filter, saved));
+                session.Queue.SendRetained(RetainedRun.Restore(session.Queue, retained, filter, saved));
             }
         });
     }
 
     private Backlog? FallBehind(DeliveryQueue queue, Cursor position)
     {
-        if (_hub.Topics.Find(position.Topic) is { } feed)
+        if (feeds.Find(position.Topic) is { } feed)
         {
             return queue.FallBehind(feed, position);
         }
 
-        if (_hub.Names.Serves(position.Topic))
+        if (names.Serves(position.Topic))
         {
             queue.OnGap(); // The key may no longer read the topic.
         }
@@ -143,13 +143,13 @@ internal sealed class SavedSessions(Router router, Subscriptions subscriptions)
     /// <exception cref="GatewayException">Nobody has asked for the loss.</exception>
     private void GiveUpUnserved(Topic topic)
     {
-        if (!_hub.Options.DiscardsUnserved && !_hub.Directory.IsRemoved(topic))
+        if (!options.DiscardsUnserved && !feeds.IsRemoved(topic))
         {
             throw new GatewayException(
                 $"MQTT sessions wait for messages of the topic '{topic}', which this gateway would not serve under their names. "
                 + "Start with the --topic and --root of the last run, or give those messages up with --discard-unserved.");
         }
 
-        _hub.Monitoring.OnDropped(topic, "it waited for a session, and the gateway no longer serves its name.");
+        monitoring.OnDropped(topic, "it waited for a session, and the gateway no longer serves its name.");
     }
 }

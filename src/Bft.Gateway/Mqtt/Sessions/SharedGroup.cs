@@ -10,13 +10,11 @@ internal sealed class SharedGroup
     private readonly Dictionary<MqttSession, LinkedListNode<MqttSession>> _members = []; // bound: the limit on sessions
     private int _online;
 
-    /// <param name="router">The filters, and the memory of all queues.</param>
-    /// <param name="filter">The filter of the first member.</param>
-    /// <param name="wake">Is called when <see cref="Distribute"/> is due. It must only signal.</param>
-    public SharedGroup(Router router, Filter filter, Action<SharedGroup> wake)
+    public SharedGroup(Filter filter, Func<SharedGroup, DeliveryQueue> createQueue)
     {
-        (Filter, Key) = (filter, filter.GroupKey);
-        Queue = new DeliveryQueue(router, $"{Kind}/{Key}", () => wake(this)) { IsSaved = true, IsShared = true, Read = filter.Topics };
+        Filter = filter;
+        Key = filter.GroupKey;
+        Queue = createQueue(this);
     }
 
     public Filter Filter { get; }

@@ -5,15 +5,17 @@ using MQTTnet.Protocol;
 namespace Bft.Gateway;
 
 /// <summary>Adds and removes the filters of MQTT sessions, and keeps the shared groups. Callers must hold the state's lock.</summary>
-/// <param name="router">Gets the filters.</param>
-/// <param name="wake">Is called when <see cref="Distribute"/> is due. It must only signal.</param>
-internal sealed class Subscriptions(Router router, Action wake)
+internal sealed class Subscriptions(
+    Router router, SessionFactory factory, TopicSet feeds, NameMap names, Access access, StateStore state, Limits limits,
+    Monitoring monitoring)
 {
     public static readonly ValueKind<Filter> Kind = new("filter", MqttStateJson.Default.Filter);
 
-    private readonly Hub _hub = router.Hub;
     private readonly Dictionary<string, SharedGroup> _groups = new(StringComparer.Ordinal); // bound: the limit on subscriptions
     private HashSet<SharedGroup> _due = []; // bound: the groups
+
+    /// <summary>Is set when <see cref="Distribute"/> is due.</summary>
+    public Signal Due { get; } = new();
 
     public int Count { get; private set; }
 
@@ -22,8 +24,8 @@ internal sealed class Subscriptions(Router router, Action wake)
     /// <summary>Returns the topics and patterns that a filter spans, as far as a user and the gateway's key may read them.</summary>
     public string[] ScopeOf(string pattern, IReadOnlyList<string> read) =>
     [
-        .. _hub.Names.SpannedBy(pattern).SelectMany(topic => User.Intersect(read, topic))
-            .Where(topic => topic.EndsWith('*') || (Topic.WhyIllegal(topic) is null && _hub.Topics.MayRead(new Topic(topic))))
+        .. names.SpannedBy(pattern).SelectMany(topic => User.Intersect(read, topic))
+            .Where(topic => topic.EndsWith('*') || (Topic.WhyIllegal(topic) is null && feeds.MayRead(new Topic(topic))))
             .Distinct(StringComparer.Ordinal),
     ];
 
@@ -37,7 +39,7 @@ internal sealed class Subscriptions(Router router, Action wake)
     /// <summary>Moves a session to the shared groups that fit its user's present rights and the gateway's present topics.</summary>
     public void Regroup(MqttSession session)
     {
-        if (session.Groups.Count == 0 || _hub.Access.Find(session.User.Name) is not { } user || !Allows(session, user))
+        if (session.Groups.Count == 0 || access.Find(session.User.Name) is not { } user || !Allows(session, user))
         {
             return;
         }
@@ -76,10 +78,10 @@ internal sealed class Subscriptions(Router router, Action wake)
             : filter.IsShared && !scope.All(session.User.MayReadWhole)
                 ? Refuse(Reason.NotAuthorized, "would share dead letters, which needs the right to read all topics")
             : !isNew ? null
-            : !_hub.Topics.AreReady(scope) ? Refuse(Reason.UnspecifiedError, "cannot start, because its topic cannot be read yet")
-            : session.Filters.Count >= _hub.Limits.SessionSubscriptions ? Refuse(Reason.QuotaExceeded, "exceeds --limit session-subscriptions")
-            : Count >= _hub.Limits.Subscriptions ? Refuse(Reason.QuotaExceeded, "exceeds --limit subscriptions")
-            : session.Queue.IsSaved && !_hub.State.HasRoom ? Refuse(Reason.QuotaExceeded, "does not fit the gateway's own topic")
+            : !feeds.AreReady(scope) ? Refuse(Reason.UnspecifiedError, "cannot start, because its topic cannot be read yet")
+            : session.Filters.Count >= limits.SessionSubscriptions ? Refuse(Reason.QuotaExceeded, "exceeds --limit session-subscriptions")
+            : Count >= limits.Subscriptions ? Refuse(Reason.QuotaExceeded, "exceeds --limit subscriptions")
+            : session.Queue.IsSaved && !state.HasRoom ? Refuse(Reason.QuotaExceeded, "does not fit the gateway's own topic")
             : null;
         if (refusal is { } code)
         {
@@ -103,7 +105,7 @@ internal sealed class Subscriptions(Router router, Action wake)
 
         MqttSubscribeReasonCode Refuse(Reason reason, string why)
         {
-            _hub.Monitoring.OnRefused($"'{session.ClientId}'", $"The filter '{wanted.Topic}' {why}.");
+            monitoring.OnRefused($"'{session.ClientId}'", $"The filter '{wanted.Topic}' {why}.");
             return (MqttSubscribeReasonCode)reason;
         }
     }
@@ -149,7 +151,7 @@ internal sealed class Subscriptions(Router router, Action wake)
         {
             if (!_groups.TryGetValue(filter.GroupKey, out SharedGroup? group))
             {
-                group = _groups[filter.GroupKey] = new SharedGroup(router, filter, OnDue);
+                group = _groups[filter.GroupKey] = factory.CreateGroup(filter, OnDue);
                 router.Add(group.Queue, filter);
             }
 
@@ -168,11 +170,11 @@ internal sealed class Subscriptions(Router router, Action wake)
         string key = $"{session.ClientId}\0{text}";
         if (session.Filters.TryGetValue(text, out Filter? filter))
         {
-            _hub.State.Put(Kind, key, filter);
+            state.Put(Kind, key, filter);
         }
         else
         {
-            _hub.State.Delete(Kind, key);
+            state.Delete(Kind, key);
         }
     }
 
@@ -199,7 +201,7 @@ internal sealed class Subscriptions(Router router, Action wake)
     {
         if (_due.Add(group))
         {
-            wake();
+            Due.Set();
         }
     }
 

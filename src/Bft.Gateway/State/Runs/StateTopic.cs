@@ -8,20 +8,21 @@ namespace Bft.Gateway;
 
 /// <summary>Runs a <see cref="RunRole"/> over the gateway's own topic: it searches, reads and writes for it.</summary>
 /// <remarks>Its methods take the state's lock. <see cref="Role"/> and <see cref="Store"/> expect that.</remarks>
-internal sealed class StateTopic : IAsyncDisposable
+internal sealed class StateTopic : IOwnTopic
 {
     /// <summary>The topic must hold a snapshot, as many bytes of changes, and the next snapshot, with room to spare.</summary>
     public const int TopicBytesPerStateByte = 4;
 
     private const int PartBytesMax = 512 * 1024;
-    private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(3);
+    private static readonly ValueKind<ulong> EraKind = new("era", StateJson.Default.UInt64);
     private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(8);
 
     /// <summary>The follower usually has what a search has found within this time, which saves a subscription.</summary>
     private static readonly TimeSpan FollowerWait = TimeSpan.FromMilliseconds(100);
 
-    private readonly GatewayProcess _process;
-    private readonly StateLock _stateLock;
+    private readonly BftClient _client;
+    private readonly Monitoring _monitoring;
+    private readonly TimeProvider _time;
     private readonly StateReader _reader;
     private readonly Signal _read = new();
     private readonly TaskCompletionSource _olderRunsOver = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -31,18 +32,29 @@ internal sealed class StateTopic : IAsyncDisposable
     private readonly CancellationTokenSource _over = new();
     private readonly CancellationToken _restored;
     private readonly Task _running;
+    private LastRun? _lastRun;
+    private bool _wasActivated;
     private int _sentParts;
 
     /// <summary>Begins a run.</summary>
-    public StateTopic(GatewayProcess process, StateLock stateLock, bool isStandby)
+    /// <param name="client">The gateway's key.</param>
+    /// <param name="monitoring">The log.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="place">G2: a number that no other living process has, and that the next one in its folder gets too.</param>
+    /// <param name="isStandby">Whether it waits while another process is active.</param>
+    /// <param name="lastRun">What an earlier run of this process could not save.</param>
+    public StateTopic(BftClient client, Monitoring monitoring, TimeProvider time, long place, bool isStandby, LastRun? lastRun)
     {
-        _process = process;
-        _stateLock = stateLock;
-        _restored = Client.NextRestore;
-        Topic = TopicOf(Client, BuiltInTopics.Gateway);
-        _reader = new StateReader(Client, Topic);
-        Store = new TopicStore(stateLock, process.Monitoring.Log) { BytesMax = BytesMaxOf(Client.Cluster.PolicyFor(Topic)) };
-        long random = RunId.RandomOf(process.Place, Random.Shared.NextInt64());
+        _client = client;
+        _monitoring = monitoring;
+        _time = time;
+        _lastRun = lastRun;
+        IsStandby = isStandby;
+        _restored = _client.NextRestore;
+        Topic = TopicOf(_client, BuiltInTopics.Gateway);
+        _reader = new StateReader(_client, Topic);
+        Store = new TopicStore(StateLock, monitoring.Log) { BytesMax = BytesMaxOf(_client.Cluster.PolicyFor(Topic)) };
+        long random = RunId.RandomOf(place, Random.Shared.NextInt64());
         Role = new RunRole(Store, Topic, isStandby, random) { ClaimsAtOnce = !isStandby };
         _running = RunAsync(_over.Token);
     }
@@ -53,29 +65,29 @@ internal sealed class StateTopic : IAsyncDisposable
 
     public RunRole Role { get; }
 
-    /// <summary>Is set when a fence may have become safe.</summary>
+    public StateLock StateLock { get; } = new();
+
+    public Cursor? BeforeSnapshot => Role.BeforeSnapshot;
+
+    public RunId Run => Role.Id;
+
+    public bool IsStandby { get; }
+
+    public bool IsDisplaced => _displaced.Task.IsCompleted;
+
     public Signal Advanced { get; } = new();
-
-    /// <summary>Completes with the reason when the run must stop serving.</summary>
-    public Task<string> Displaced => _displaced.Task;
-
-    private BftClient Client => _process.Bus.Client;
-
-    private TimeProvider Time => _process.Options.Time;
 
     public static Topic TopicOf(BftClient client, string prefix) => new($"{prefix}{client.Cluster.NameOf(client.Identity)}");
 
     public static long BytesMaxOf(TopicPolicy? policy) => GatewayState.NeededBytesMax(policy) / TopicBytesPerStateByte;
 
-    /// <summary>Returns true when the store has the state, and false if the token is cancelled before that.</summary>
-    /// <remarks><see cref="RunRole.Activate"/> must follow. It throws as <see cref="WatchAsync"/> does.</remarks>
     public async Task<bool> TakeOverAsync(CancellationToken cancellationToken)
     {
         Task decided = Task.WhenAny(_loaded.Task, _displaced.Task, _running).WaitAsync(cancellationToken);
         await decided.WaitAsync(QuietWait, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!decided.IsCompleted && _stateLock.Locked(() => Role.Phase) is RunPhase.Starting or RunPhase.Claiming && Role.ClaimsAtOnce)
+        if (!decided.IsCompleted && StateLock.Locked(() => Role.Phase) is RunPhase.Starting or RunPhase.Claiming && Role.ClaimsAtOnce)
         {
-            _process.Monitoring.Log.WaitingForState(Topic.Name);
+            _monitoring.Log.WaitingForState(Topic.Name);
         }
 
         await decided.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -83,9 +95,16 @@ internal sealed class StateTopic : IAsyncDisposable
         return !cancellationToken.IsCancellationRequested;
     }
 
-    /// <summary>Returns when the token is cancelled, or the run has stopped.</summary>
-    /// <exception cref="RunEndedException">The run is superseded or cut off, or the cluster was restored.</exception>
-    /// <exception cref="GatewayException">The state is damaged or deleted.</exception>
+    public void Activate()
+    {
+        NoteRestore();
+        _lastRun = null;
+        _wasActivated = true;
+        Role.Activate();
+    }
+
+    public LastRun? LeaveToNextRun() => _wasActivated && !Role.IsSuperseded ? StateLock.Locked(() => new LastRun(Role.Id, Store)) : _lastRun;
+
     public async Task WatchAsync(CancellationToken cancellationToken)
     {
         await ((Task)Task.WhenAny(_displaced.Task, _running).WaitAsync(cancellationToken))
@@ -100,11 +119,10 @@ internal sealed class StateTopic : IAsyncDisposable
         _over.Dispose();
     }
 
-    /// <summary>Makes the last commit, and waits a while for it. The run must give its clients nothing more.</summary>
     public async Task StopAsync()
     {
         bool isActive;
-        using (_stateLock.Enter())
+        using (StateLock.Enter())
         {
             isActive = Role.Phase == RunPhase.Active;
             Role.Stop();
@@ -115,49 +133,63 @@ internal sealed class StateTopic : IAsyncDisposable
         do
         {
             before = Volatile.Read(ref _sentParts);
-            await _ended.Task.WaitAsync(StopWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _ended.Task.WaitAsync(RunLifetime.StopWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         while (!_ended.Task.IsCompleted && Volatile.Read(ref _sentParts) - before > 1);
 
-        if (isActive && !_stateLock.Locked(() => Role.IsSaved))
+        if (isActive && !StateLock.Locked(() => Role.IsSaved))
         {
-            _process.Monitoring.Log.LastCommitFailed(Topic.Name);
+            _monitoring.Log.LastCommitFailed(Topic.Name);
         }
     }
 
-    /// <summary>Completes when every later run is sure to load the commits that have been asked for so far.</summary>
+    public Fence TakeFence() => Role.Mark(_time.Moment);
+
+    public bool IsSafe(Fence fence) => Role.IsSafe(fence);
+
     public Task WhenCommittedAsync(CancellationToken cancellationToken)
     {
-        long requested = _stateLock.Locked(() => Store.Requested);
-        return _stateLock.WaitUntilAsync(Advanced, () => Store.Committed >= requested, cancellationToken);
+        long requested = StateLock.Locked(() => Store.Requested);
+        return StateLock.WaitUntilAsync(Advanced, () => Store.Committed >= requested, cancellationToken);
     }
 
-    /// <summary>Completes when a fence of this moment is safe.</summary>
     public Task WhenSafeAsync(CancellationToken cancellationToken)
     {
-        Fence fence = _stateLock.Locked(() => Role.Mark(Time.Moment));
-        return _stateLock.WaitUntilAsync(Advanced, () => Role.IsSafe(fence), cancellationToken);
+        Fence fence = StateLock.Locked(TakeFence);
+        return StateLock.WaitUntilAsync(Advanced, () => Role.IsSafe(fence), cancellationToken);
     }
 
-    /// <summary>Tells whether the lease covers this moment, and waits for a search if that is not known yet.</summary>
     public async ValueTask<bool> IsStillActiveAsync(CancellationToken cancellationToken)
     {
-        Moment now = Time.Moment;
+        Moment now = _time.Moment;
         bool isCovered = false;
-        await _stateLock.WaitUntilAsync(
+        await StateLock.WaitUntilAsync(
             Advanced, () => (isCovered = Role.Covers(Role.Mark(now).At)) || Role.IsOver || _ended.Task.IsCompleted, cancellationToken);
         return isCovered;
     }
 
     /// <summary>A start without the state would lose sessions and queues without a word, so the operator has to ask for that.</summary>
-    public GatewayException Unusable(FormatException cause) => Unusable(Topic, cause);
-
-    /// <inheritdoc cref="Unusable(FormatException)"/>
     public static GatewayException Unusable(Topic topic, FormatException cause) => new(
         $"the gateway cannot use its state in the topic '{topic}'. {cause.Message} To start without it, "
         + "and give up its sessions and all queued messages, "
         + $"run `bft topic purge {topic}`, or give the gateway a key with another name.",
         cause);
+
+    /// <summary>A process that has not run through a restore cannot know which sessions have lost something, so it says that.</summary>
+    private void NoteRestore()
+    {
+        ulong era = _client.Cluster.Committee.CounterAt(0);
+        ulong saved = 0;
+        Store.Load(EraKind, (_, value) => saved = value);
+        if (saved < era)
+        {
+            Store.Put(EraKind, "", era);
+            if (_lastRun is null && Store.JsonBytes > 0)
+            {
+                _monitoring.Log.StateFromBackup(Topic.Name);
+            }
+        }
+    }
 
     private async Task ThrowIfEndedAsync(CancellationToken cancellationToken)
     {
@@ -182,9 +214,9 @@ internal sealed class StateTopic : IAsyncDisposable
     {
         // The state has a publisher of its own, because its records must not wait for a turn among the clients' topics.
         // A stream that another process has used would mix the order of the runs, on which the reader relies.
-        await using PublisherPool publisher = new(Client, _process.PublisherOptions with { ReuseStreams = false }, publishersMax: 1);
+        await using PublisherPool publisher = new(_client, GatewayOptions.Publishing with { ReuseStreams = false }, publishersMax: 1);
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        await using ITimer timer = Time.SetEvery(Timeout.InfiniteTimeSpan, Store.Wanted);
+        await using ITimer timer = _time.SetEvery(Timeout.InfiniteTimeSpan, Store.Wanted);
         await using CancellationTokenRegistration restore = _restored.Register(Store.Wanted.Set);
         List<Task> calls = [];
         try
@@ -218,7 +250,7 @@ internal sealed class StateTopic : IAsyncDisposable
         }
         finally
         {
-            using (_stateLock.Enter())
+            using (StateLock.Enter())
             {
                 Store.Close("The gateway is no longer the active one.");
                 _ended.SetResult();
@@ -249,12 +281,12 @@ internal sealed class StateTopic : IAsyncDisposable
 
     private RunEffects Advance(ITimer timer, out RunPhase phase)
     {
-        using (_stateLock.Enter())
+        using (StateLock.Enter())
         {
-            Store.BytesMax = BytesMaxOf(Client.Cluster.PolicyFor(Topic));
-            RunEffects effects = Role.Advance(Time.Moment);
+            Store.BytesMax = BytesMaxOf(_client.Cluster.PolicyFor(Topic));
+            RunEffects effects = Role.Advance(_time.Moment);
             phase = Role.Phase;
-            timer.Change(Polling.PauseFor(TimeSpan.FromMilliseconds(Role.PauseMs), Time), Timeout.InfiniteTimeSpan);
+            timer.Change(Polling.PauseFor(TimeSpan.FromMilliseconds(Role.PauseMs), _time), Timeout.InfiniteTimeSpan);
             if (Role.IsSuperseded || Role.IsCutOff)
             {
                 _displaced.TrySetResult(
@@ -279,14 +311,14 @@ internal sealed class StateTopic : IAsyncDisposable
 
         if (phase == RunPhase.Waiting)
         {
-            _process.Monitoring.Log.WaitingAsStandby();
+            _monitoring.Log.WaitingAsStandby();
         }
         else if (phase == RunPhase.Claiming)
         {
             start(LoadAsync);
             if (!Role.ClaimsAtOnce)
             {
-                _process.Monitoring.Log.TakingOver();
+                _monitoring.Log.TakingOver();
             }
         }
         else if (phase == RunPhase.Loading)
@@ -295,14 +327,14 @@ internal sealed class StateTopic : IAsyncDisposable
         }
     }
 
-    private Cursor Position() => _stateLock.Locked(Role.Position.Copy);
+    private Cursor Position() => StateLock.Locked(Role.Position.Copy);
 
     /// <summary>Passes an input to the role, and wakes the loop.</summary>
     private void Tell(Action<Moment> input)
     {
-        using (_stateLock.Enter())
+        using (StateLock.Enter())
         {
-            input(Time.Moment);
+            input(_time.Moment);
         }
 
         Store.Wanted.Set();
@@ -316,7 +348,7 @@ internal sealed class StateTopic : IAsyncDisposable
         {
             using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             limit.CancelAfter(FollowerWait);
-            await _stateLock.WaitUntilAsync(_read, () => Role.Position.Covers(end), limit.Token)
+            await StateLock.WaitUntilAsync(_read, () => Role.Position.Covers(end), limit.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -359,7 +391,7 @@ internal sealed class StateTopic : IAsyncDisposable
     private async Task LoadAsync(CancellationToken cancellationToken)
     {
         StateHistory history = await _reader.LoadAsync(_olderRunsOver.Task, cancellationToken);
-        Dictionary<string, byte[]> values = LastRun.Continue(_process.LastRun, history);
+        Dictionary<string, byte[]> values = LastRun.Continue(_lastRun, history);
         Tell(_ => Store.Restore(values));
         _loaded.SetResult();
     }
@@ -370,7 +402,7 @@ internal sealed class StateTopic : IAsyncDisposable
         try
         {
             List<Task> certified = [];
-            foreach (byte[] part in record.Head.Encode(record.Values, Math.Min(PartBytesMax, Client.Cluster.Limits.MessageBytesMax / 2)))
+            foreach (byte[] part in record.Head.Encode(record.Values, Math.Min(PartBytesMax, _client.Cluster.Limits.MessageBytesMax / 2)))
             {
                 // B5: a record builds on those that the restore has lost.
                 _restored.ThrowIfCancellationRequested();
@@ -385,7 +417,7 @@ internal sealed class StateTopic : IAsyncDisposable
         catch (Exception error) when (Retries.IsPassing(error))
         {
             Report(error);
-            await Time.PauseAsync(Retries.Delay(), cancellationToken);
+            await _time.PauseAsync(Retries.Delay(), cancellationToken);
         }
 
         Tell(now => Role.OnWritten(isCertified, now));
@@ -395,13 +427,13 @@ internal sealed class StateTopic : IAsyncDisposable
     {
         try
         {
-            await Retries.RunAsync(call, Report, Time, cancellationToken);
+            await Retries.RunAsync(call, Report, _time, cancellationToken);
         }
         catch (FormatException error)
         {
-            throw Unusable(error);
+            throw Unusable(Topic, error);
         }
     }
 
-    private void Report(Exception error) => _process.Monitoring.OnStateTopicFailed(Topic, error.Message);
+    private void Report(Exception error) => _monitoring.OnStateTopicFailed(Topic, error.Message);
 }
