@@ -2,6 +2,7 @@ using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
+using Bft.Wire.Dialing;
 
 namespace Bft.Gateway.Amqp;
 
@@ -30,8 +31,8 @@ internal sealed class ContentFetcher(
 
     public Task RunAsync(CancellationToken cancellationToken) => Task.WhenAll(
     [
-        .. Enumerable.Range(0, Workers).Select(_ => lifetime.Run(() => RepeatAsync(FetchNextAsync, cancellationToken))),
-        lifetime.Run(() => RepeatAsync(CheckRetentionAsync, cancellationToken)),
+        .. Enumerable.Range(0, Workers).Select(_ => RepeatAsync(FetchNextAsync, cancellationToken)),
+        RepeatAsync(CheckRetentionAsync, cancellationToken),
     ]);
 
     private static IEnumerable<QueuedMessage> WithinFewBatches(List<QueuedMessage> messages)
@@ -41,25 +42,16 @@ internal sealed class ContentFetcher(
             message => !batches.Add((message.Stream, message.Sequence)) || batches.Count <= BatchesPerQueue);
     }
 
-    private async Task RepeatAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken)
-    {
-        while (!cancellationToken.IsCancellationRequested)
+    private Task RepeatAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken) => lifetime.Run(
+        async token =>
         {
-            try
+            Retry retry = source.RetryFor(feed.Topic);
+            while (!token.IsCancellationRequested)
             {
-                await work(cancellationToken);
+                await retry.RunAsync(work, token);
             }
-            catch (Exception error) when (error is BftException or IOException or OperationCanceledException)
-            {
-                if (!cancellationToken.IsCancellationRequested)
-                {
-                    monitoring.OnReadFailed(feed.Topic, error.Message);
-                }
-
-                await time.PauseAsync(Retries.Delay(), cancellationToken);
-            }
-        }
-    }
+        },
+        cancellationToken);
 
     private async Task FetchNextAsync(CancellationToken cancellationToken)
     {

@@ -120,7 +120,7 @@ internal sealed class HostFeed : IHostEvents
             if (isBusy)
             {
                 // The lock is not fair, so a thread that sleeps on it would lose to the next round for up to 100 ms.
-                await Task.Delay(1, CancellationToken.None);
+                await Task.Delay(TimeSpan.FromMilliseconds(1), _time, CancellationToken.None);
             }
 
             await _work.WaitAsync(cancellationToken).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -157,37 +157,7 @@ internal sealed class HostFeed : IHostEvents
 
     /// <summary>Finds out where the recovery ends. The caller must not hold the lock.</summary>
     /// <remarks>The topic's feed has found its end before the last process stopped, so that end may be too early.</remarks>
-    public async Task FindEndAsync(CancellationToken cancellationToken)
-    {
-        while (!cancellationToken.IsCancellationRequested && _stateLock.Locked(() => Host.IsRecovering && _end is null))
-        {
-            try
-            {
-                Cursor end = _stateLock.Locked(() => MayRead)
-                    ? await _client.GetQuorumHeadAsync(Topic, cancellationToken)
-                    : new(Topic);
-                using (_stateLock.Enter())
-                {
-                    _end = end;
-                    if (_feeds.Find(Topic) is { } feed && !feed.Head.Covers(end))
-                    {
-                        feed.Loop.Restart();
-                    }
-
-                    _work.Set();
-                }
-            }
-            catch (Exception error) when (error is BftException or OperationCanceledException)
-            {
-                if (error is BftException)
-                {
-                    _monitoring.OnReadFailed(Topic, error.Message);
-                }
-
-                await _time.PauseAsync(Retries.Delay(), cancellationToken);
-            }
-        }
-    }
+    public Task FindEndAsync(CancellationToken cancellationToken) => _source.RetryFor(Topic).RunAsync(TryFindEndAsync, cancellationToken);
 
     /// <summary>G11: routes the messages that earlier runs could not. The caller must not hold the lock.</summary>
     public async Task RetryUndeliveredAsync(CancellationToken cancellationToken)
@@ -199,6 +169,26 @@ internal sealed class HostFeed : IHostEvents
         {
             Route(entry);
             Host.Pump();
+        }
+    }
+
+    private async Task TryFindEndAsync(CancellationToken cancellationToken)
+    {
+        if (!_stateLock.Locked(() => Host.IsRecovering))
+        {
+            return;
+        }
+
+        Cursor end = _stateLock.Locked(() => MayRead) ? await _client.GetQuorumHeadAsync(Topic, cancellationToken) : new(Topic);
+        using (_stateLock.Enter())
+        {
+            _end = end;
+            if (_feeds.Find(Topic) is { } feed && !feed.Head.Covers(end))
+            {
+                feed.Loop.Restart();
+            }
+
+            _work.Set();
         }
     }
 

@@ -7,8 +7,8 @@ namespace Bft.Gateway;
 /// <remarks>It holds messages only while it has a slot, and gives that up to others if its reader is slow or has had a turn.</remarks>
 #pragma warning disable CA1001 // End disposes the token source.
 internal sealed class CatchUp(
-    TopicSet feeds, TopicSource source, EntryDecoder decoder, StateLock stateLock, RunLifetime lifetime, Monitoring monitoring,
-    TimeProvider time, Cursor until, Action wake)
+    TopicFeed feed, Cursor position, Action wake, TopicSet feeds, TopicSource source, EntryDecoder decoder, StateLock stateLock,
+    RunLifetime lifetime, TimeProvider time)
 #pragma warning restore CA1001
 {
     private const int BufferBytes = 256 * 1024;
@@ -21,17 +21,17 @@ internal sealed class CatchUp(
     private long _beganAt = long.MaxValue;
     private long _movedAt;
 
-    public Cursor Until => until;
+    public Cursor Until { get; } = feed.Head.Copy();
 
     public bool IsOver { get; private set; }
 
     /// <summary>Whether the reader has taken all that the witnesses keep before <see cref="Until"/>.</summary>
     public bool IsComplete { get; private set; }
 
-    public void Start(Cursor from)
+    public void Start()
     {
         CancellationToken token = _over.Token;
-        _ = Task.Run(() => RunAsync(from, token), CancellationToken.None);
+        _ = Task.Run(() => RunAsync(token), CancellationToken.None);
     }
 
     public Entry? TryRead()
@@ -57,21 +57,16 @@ internal sealed class CatchUp(
         }
     }
 
-    private async Task RunAsync(Cursor from, CancellationToken cancellationToken)
+    private async Task RunAsync(CancellationToken cancellationToken)
     {
-        bool isComplete = false;
+        bool isComplete;
         try
         {
-            isComplete = await source.CatchUpSlots.RunAsync(token => ReadAsync(from, token), MayLeave, cancellationToken);
+            isComplete = await source.RetryFor(feed.Topic).RunAsync(ReadInSlotAsync, cancellationToken);
         }
-        catch (Exception error) when (error is OperationCanceledException or ObjectDisposedException)
+        catch (Exception error) when (error.IsEndBy(cancellationToken) || error is ObjectDisposedException)
         {
             return; // The reader has gone, or the gateway is stopping.
-        }
-        catch (BftException error)
-        {
-            monitoring.OnReadFailed(from.Topic, error.Message);
-            await time.PauseAsync(Retries.Delay(), cancellationToken);
         }
 
         using (stateLock.Enter())
@@ -81,6 +76,25 @@ internal sealed class CatchUp(
             (IsComplete, IsOver) = (isComplete, true);
             wake();
         }
+    }
+
+    /// <summary>Each try begins where the reader is now. Returns false if it has given its slot up, or the topic is barred.</summary>
+    private async Task<bool> ReadInSlotAsync(CancellationToken cancellationToken)
+    {
+        Cursor from;
+        using (stateLock.Enter())
+        {
+            if (feed.IsBarred)
+            {
+                return false;
+            }
+
+            _entries.Clear();
+            _beganAt = long.MaxValue;
+            from = position.Copy();
+        }
+
+        return await source.CatchUpSlots.RunAsync(slot => ReadAsync(from, slot), MayLeave, cancellationToken);
     }
 
     private async Task ReadAsync(Cursor from, CancellationToken cancellationToken)

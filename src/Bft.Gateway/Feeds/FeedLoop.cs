@@ -8,7 +8,7 @@ namespace Bft.Gateway;
 /// <remarks>A key has few calls, so a quiet topic gives up its subscription. <see cref="TopicWatch"/> wakes it again.</remarks>
 internal sealed class FeedLoop(
     TopicFeed feed, TopicSet feeds, TopicSource source, EntryDecoder decoder, BftClient client, StateLock stateLock,
-    RunLifetime lifetime, Monitoring monitoring, TimeProvider time, TimeSpan idleTime)
+    RunLifetime lifetime, TimeProvider time, TimeSpan idleTime)
 {
     /// <summary>The lock is free between so many messages, because one message may go to every session.</summary>
     private const int EntriesPerLock = 32;
@@ -71,16 +71,10 @@ internal sealed class FeedLoop(
 
             try
             {
-                await TakeTurnAsync(needsCheck ? await FindEndAsync(attempt.Token) : null, attempt.Token);
+                await ReadWithRetriesAsync(needsCheck, attempt.Token);
             }
-            catch (Exception error) when (error is BftException or IOException or OperationCanceledException)
+            catch (Exception error) when (error.IsEndBy(attempt.Token))
             {
-                if (!attempt.IsCancellationRequested)
-                {
-                    monitoring.OnReadFailed(feed.Topic, error.Message);
-                }
-
-                await time.PauseAsync(Retries.Delay(), attempt.Token);
                 NeedCheck();
             }
             finally
@@ -89,6 +83,15 @@ internal sealed class FeedLoop(
             }
         }
     }
+
+    private Task ReadWithRetriesAsync(bool needsCheck, CancellationToken cancellationToken) => source.RetryFor(feed.Topic).RunAsync(
+        async token =>
+        {
+            bool asksForEnd = needsCheck;
+            needsCheck = true; // The topic may have grown before the next try.
+            await TakeTurnAsync(asksForEnd ? await FindEndAsync(token) : null, token);
+        },
+        cancellationToken);
 
     private void NeedCheck()
     {
@@ -159,8 +162,7 @@ internal sealed class FeedLoop(
     private async Task FollowAsync(CancellationToken turn)
     {
         turn.ThrowIfCancellationRequested();
-        using CancellationTokenSource idle = CancellationTokenSource.CreateLinkedTokenSource(turn);
-        idle.CancelAfter(StaysOpen ? Timeout.InfiniteTimeSpan : idleTime);
+        using CancellationTokenSource idle = time.StartTimeout(StaysOpen ? Timeout.InfiniteTimeSpan : idleTime, turn);
         try
         {
             await ReadAsync(new SubscriptionOptions(), StaysOpen ? null : idle, idle.Token);

@@ -245,13 +245,13 @@ internal sealed class TopicSet(
         stateLock.Locked(() => Task.WhenAll([.. _feeds.Values.Select(feed => feed.Loop.Running)]));
 
     public FeedLoop CreateLoop(TopicFeed feed) =>
-        new(feed, this, source, decoder, client, stateLock, lifetime, monitoring, time, options.IdleTime);
+        new(feed, this, source, decoder, client, stateLock, lifetime, time, options.IdleTime);
 
     /// <summary>Begins to read from the witnesses what lies between a reader and its feed.</summary>
     public CatchUp StartCatchUp(TopicFeed feed, Cursor position, Action wake)
     {
-        CatchUp catchUp = new(this, source, decoder, stateLock, lifetime, monitoring, time, feed.Head.Copy(), wake);
-        catchUp.Start(position.Copy());
+        CatchUp catchUp = new(feed, position, wake, this, source, decoder, stateLock, lifetime, time);
+        catchUp.Start();
         return catchUp;
     }
 

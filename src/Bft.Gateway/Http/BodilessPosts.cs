@@ -38,8 +38,7 @@ internal static class BodilessPosts
     /// <summary>Consumes and returns the head of such a request. Anything else is left to Kestrel, with its own timeouts.</summary>
     private static async Task<string?> TakeHeadAsync(PipeReader input, TimeSpan timeout, CancellationToken stopping)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        limit.CancelAfter(timeout);
+        using CancellationTokenSource limit = TimeProvider.System.StartTimeout(timeout, stopping); // as Kestrel's own
         try
         {
             while (true)

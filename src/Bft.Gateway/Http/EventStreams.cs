@@ -120,8 +120,8 @@ internal sealed class EventStreams(
     private async Task<T> AskAsync<T>(
         User user, Func<CancellationToken, Task<T>> ask, string failure, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lifetime.Stopping);
-        limit.CancelAfter(EndTimeout);
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lifetime.Stopping);
+        using CancellationTokenSource limit = time.StartTimeout(EndTimeout, over.Token);
         SemaphoreSlim own = _checks.GetOrAdd(user.Name, _ => new SemaphoreSlim(1));
         try
         {

@@ -133,7 +133,7 @@ internal sealed class Mailboxes(
         ChannelReader<ReceivedMessage> inbox = Open(user);
 
         // After a restart, the message that was given out is read again first.
-        await _hasRead.Task.WaitAsync(OpenTimeout, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _hasRead.Task.WaitAsync(OpenTimeout, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!inbox.TryPeek(out ReceivedMessage? message) || message.Position.ToString() != position)
         {
             throw new Problem(409, "That is not the oldest message of the inbox. GET /inbox returns it.");

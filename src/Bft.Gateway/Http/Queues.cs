@@ -38,8 +38,8 @@ internal sealed class Queues(
         }
 
         int count = request.Number("count", FetchMax) ?? 1;
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, lifetime.Stopping);
-        limit.CancelAfter(request.Timeout());
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, lifetime.Stopping);
+        using CancellationTokenSource limit = time.StartTimeout(request.Timeout(), over.Token);
         quorum.Watch();
         Member member = Rent(topic, group, request.Time("ackWait"), request.Number("maxDeliver", 1_000_000));
         (string Id, Job Job)[] jobs = [];

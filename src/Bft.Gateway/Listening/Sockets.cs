@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Bft.Wire.Dialing;
 
 namespace Bft.Gateway;
 
@@ -9,7 +10,11 @@ internal static class Sockets
     private const int TcpLevel = 6;
     private const int TcpNotSentLowWater = 25;
     private const int NotSentBytesMax = 64 * 1024;
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
+    /// <summary>An accept fails when its client has gone already, or when the system is short of descriptors.</summary>
+    private static readonly Retry Accepting = new(new Backoff(FirstMs: 100, MaxMs: 100), TimeProvider.System)
+    {
+        When = error => error is SocketException { SocketErrorCode: not SocketError.OperationAborted },
+    };
 
     /// <exception cref="IOException">The address is taken, or is not this machine's.</exception>
     public static Socket Listen(IPEndPoint address)
@@ -36,24 +41,15 @@ internal static class Sockets
     /// <summary>Returns null when the listener is closed or the token is cancelled.</summary>
     public static async Task<Socket?> AcceptAsync(Socket listener, CancellationToken cancellationToken)
     {
-        while (true)
+        try
         {
-            try
-            {
-                Socket socket = await listener.AcceptAsync(cancellationToken);
-                IfOpen(() => Tune(socket));
-                return socket;
-            }
-            catch (Exception error) when (error is ObjectDisposedException or OperationCanceledException
-                or SocketException { SocketErrorCode: SocketError.OperationAborted })
-            {
-                return null;
-            }
-            catch (SocketException)
-            {
-                // The client has gone already, or the system is short of descriptors.
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
+            Socket socket = await Accepting.RunAsync(token => listener.AcceptAsync(token).AsTask(), cancellationToken);
+            IfOpen(() => Tune(socket));
+            return socket;
+        }
+        catch (Exception error) when (error is ObjectDisposedException or OperationCanceledException or SocketException)
+        {
+            return null;
         }
     }
 

@@ -5,6 +5,7 @@ using Bft.Configuration;
 using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Storage;
+using Bft.Wire.Dialing;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Gateway.Migrations;
@@ -19,7 +20,9 @@ internal sealed class StateFileMove
 {
     public const string MarkName = "state-in-topic";
 
-    private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(10);
+    /// <summary>Two processes that both have a state to move must not displace each other for ever, so these pauses differ widely.</summary>
+    private static readonly Backoff AfterDisplacement = new(FirstMs: 5_000, MaxMs: 20_000);
+
     private static readonly string[] KindsOfClients = [MqttSession.Kind.Name, NamedCursors.Kind.Name, RetainedStore.Kind.Name];
 
     private readonly BftClient _client;
@@ -71,15 +74,12 @@ internal sealed class StateFileMove
         }
 
         StateFileMove move = new(bus, options, monitoring, place, folder);
+        Retry retry = new(AfterDisplacement, options.Time) { When = error => error is RunEndedException or IOException };
         try
         {
-            while (await move.IsDueAsync(cancellationToken) && !await move.TryWriteAsync(cancellationToken))
-            {
-                // Two processes that both have a state to move must not displace each other for ever.
-                await Task.Delay(RetryMax * Random.Shared.NextDouble(), options.Time, cancellationToken);
-            }
+            await retry.RunAsync(move.MoveIfDueAsync, cancellationToken);
         }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        catch (Exception error) when (error.IsEndBy(cancellationToken) || error is RunEndedException)
         {
             return;
         }
@@ -92,17 +92,23 @@ internal sealed class StateFileMove
     private static bool HasClients(Dictionary<string, byte[]> values) =>
         values.Keys.Any(key => TopicStore.IsJson(key) && KindsOfClients.Contains(KindOf(key), StringComparer.Ordinal));
 
+    private async Task MoveIfDueAsync(CancellationToken cancellationToken)
+    {
+        if (await IsDueAsync(cancellationToken))
+        {
+            await WriteAsync(cancellationToken);
+        }
+    }
+
     /// <summary>Looks without a claim, so that a gateway which has nothing to move or cannot start leaves the active one alone.</summary>
     private async Task<bool> IsDueAsync(CancellationToken cancellationToken)
     {
-        Dictionary<string, byte[]> saved = [];
+        Dictionary<string, byte[]> saved;
         try
         {
-            await Retries.RunAsync(
-                async token => saved = (await new StateReader(_client, _topic).LoadAsync(Task.CompletedTask, token)).Restore(),
-                error => _monitoring.OnStateTopicFailed(_topic, error.Message),
-                _options.Time,
-                cancellationToken);
+            StateHistory history = await StateTopic.RetryFor(_topic, _monitoring, _options.Time)
+                .RunAsync(token => new StateReader(_client, _topic).LoadAsync(Task.CompletedTask, token), cancellationToken);
+            saved = history.Restore();
         }
         catch (FormatException error)
         {
@@ -112,24 +118,16 @@ internal sealed class StateFileMove
         return ChangesTo(saved).Count > 0;
     }
 
-    /// <summary>Returns false if another process or a restore has ended the run.</summary>
-    private async Task<bool> TryWriteAsync(CancellationToken cancellationToken)
+    /// <exception cref="RunEndedException">Another process or a restore has ended the run.</exception>
+    /// <exception cref="IOException">The same has happened during the commit.</exception>
+    private async Task WriteAsync(CancellationToken cancellationToken)
     {
         Log.MovingState(_folder, _topic.Name);
         await using StateTopic topic = new(_client, _monitoring, _options.Time, _place, isStandby: false, lastRun: null);
-        try
-        {
-            await topic.TakeOverAsync(cancellationToken);
-            cancellationToken.ThrowIfCancellationRequested();
-            await topic.StateLock.Locked(() => Commit(topic)).WaitAsync(cancellationToken);
-        }
-        catch (Exception error) when (error is RunEndedException or IOException)
-        {
-            return false;
-        }
-
+        await topic.TakeOverAsync(cancellationToken);
+        cancellationToken.ThrowIfCancellationRequested();
+        await topic.StateLock.Locked(() => Commit(topic)).WaitAsync(cancellationToken);
         await topic.StopAsync();
-        return true;
     }
 
     private Task Commit(StateTopic topic)

@@ -102,7 +102,9 @@ internal sealed class Access
     /// <summary>Warns once of each certificate that is out of date. Only the task that reloads may call it.</summary>
     public void CheckDates()
     {
-        if (_certificate?.TargetCertificate is { } own && own != _outOfDate && (DateTime.Now < own.NotBefore || DateTime.Now > own.NotAfter))
+        DateTime now = _options.Time.GetUtcNow().UtcDateTime;
+        if (_certificate?.TargetCertificate is { } own && own != _outOfDate
+            && (now < own.NotBefore.ToUniversalTime() || now > own.NotAfter.ToUniversalTime()))
         {
             _outOfDate = own;
             _log.CertificateOutOfDate(own.NotBefore.ToUniversalTime(), own.NotAfter.ToUniversalTime());

@@ -11,8 +11,8 @@ public sealed class DelayedJobTests(GatewayCluster cluster)
     [Fact]
     public async Task G7_a_delayed_job_outlasts_a_restart_and_reaches_its_consumer_when_it_is_due()
     {
-        SkippingClock clock = new();
-        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp() with { Time = clock });
+        await using RunningTime time = new();
+        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp() with { Time = time.Clock });
         await using MessageBus bus = cluster.Witnesses.CreateBus("other");
         using (RawAmqp before = await gateway.OpenAmqpAsync())
         {
@@ -29,9 +29,9 @@ public sealed class DelayedJobTests(GatewayCluster cluster)
         await worker.ConsumeAsync("q");
         await PublishAsync("next", null);
         Assert.Equal("next", (await worker.NextAsync()).Text());
-        clock.Skip(TimeSpan.FromHours(1));
+        time.Clock.Advance(TimeSpan.FromHours(1));
         Assert.Equal("in one hour", (await worker.NextAsync()).Text());
-        clock.Skip(TimeSpan.FromHours(1));
+        time.Clock.Advance(TimeSpan.FromHours(1));
         Assert.Equal("in two hours", (await worker.NextAsync()).Text());
 
         Task PublishAsync(string text, TimeSpan? delay)

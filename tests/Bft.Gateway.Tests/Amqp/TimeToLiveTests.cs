@@ -84,8 +84,8 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
     public async Task A_message_of_a_transaction_ages_from_the_commit()
     {
         const int TimeToLiveMs = 60_000;
-        SkippingClock clock = new();
-        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp() with { Time = clock });
+        await using RunningTime time = new();
+        await using LocalGateway gateway = await cluster.StartAsync(options => options.WithAmqp() with { Time = time.Clock });
         using RawAmqp worker = await gateway.OpenAmqpAsync(), producer = await RawAmqp.OpenAsync(gateway.AmqpPort);
         await worker.DeclareAsync("due");
         await worker.DeclareAsync(
@@ -95,13 +95,13 @@ public sealed class TimeToLiveTests(GatewayCluster cluster)
         await producer.CallAsync(1, new Command("tx.select"));
         await producer.SendAsync(1, Publish("", "q", "delayed"));
         await producer.CallAsync(1, new Command("basic.qos"));
-        clock.Skip(TimeSpan.FromMilliseconds(TimeToLiveMs));
+        time.Clock.Advance(TimeSpan.FromMilliseconds(TimeToLiveMs));
 
         await producer.CallAsync(1, new Command("tx.commit"));
 
         Command count = await producer.CallAsync(1, new Command("queue.declare", ("queue", "q"), ("passive", true)));
         Assert.Equal(1, count.Arguments.Number("message-count"));
-        clock.Skip(TimeSpan.FromMilliseconds(TimeToLiveMs));
+        time.Clock.Advance(TimeSpan.FromMilliseconds(TimeToLiveMs));
         Assert.Equal("delayed", (await worker.NextAsync()).Text());
     }
 

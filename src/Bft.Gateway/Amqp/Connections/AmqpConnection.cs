@@ -148,12 +148,12 @@ internal sealed class AmqpConnection(
     {
         try
         {
-            await using Timer warning = new(
+            await using ITimer warning = time.CreateTimer(
                 _ => monitoring.OnBlocked(Name, "it does not read its returned messages and replies"),
                 null, NotReadingWarning, Timeout.InfiniteTimeSpan);
             while (IsBackedUp())
             {
-                await _sent.WaitAsync(reading.Token).AsTask().WaitAsync(input.SilenceMax, reading.Token);
+                await _sent.WaitAsync(reading.Token).AsTask().WaitAsync(input.SilenceMax, time, reading.Token);
             }
         }
         catch (TimeoutException)

@@ -50,7 +50,7 @@ internal sealed class PublishTracker(
     /// <summary>Gives the last confirms a moment before an error closes their channel.</summary>
     public async Task TrySettleAsync()
     {
-        using CancellationTokenSource limit = new(_hasFailed ? TimeSpan.Zero : LastConfirmsWait);
+        using CancellationTokenSource limit = time.StartTimeout(_hasFailed ? TimeSpan.Zero : LastConfirmsWait);
         await WhenSettledAsync(limit.Token).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -60,7 +60,7 @@ internal sealed class PublishTracker(
     /// <param name="accepted">When the gateway took it, if it has had to wait for room since.</param>
     public void Add(OutgoingMessage message, bool isPublished, PendingRequests.Request? accepted)
     {
-        _publishing ??= CancellationTokenSource.CreateLinkedTokenSource(lifetime.Stopped);
+        _publishing ??= time.StartTimeout(Timeout.InfiniteTimeSpan, lifetime.Stopped);
         _pipeline ??= new(writer, monitoring, writer.Prepare(client.Feed.Topic), OnCertified, OnFailed, _room, _publishing.Token);
         using (stateLock.Enter())
         {

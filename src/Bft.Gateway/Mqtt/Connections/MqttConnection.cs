@@ -73,7 +73,7 @@ internal sealed class MqttConnection(
 
     private async Task ServeAsync(CancellationToken stopping)
     {
-        using CancellationTokenSource writing = time.StartTimeout(Timeout.InfiniteTimeSpan);
+        using CancellationTokenSource writing = time.StartTimeout(Timeout.InfiniteTimeSpan, CancellationToken.None);
         Task written = WriteAsync(writing.Token);
         MqttRefusal? refusal;
         await using (stopping.Register(() => Leave(new MqttRefusal(Reason.ShuttingDown, "The gateway is stopping."))))
@@ -196,11 +196,11 @@ internal sealed class MqttConnection(
                 : new MqttRefusal(Reason.KeepAliveTimeout, "The client sent nothing for one and a half keep-alive periods.");
         }
 
-        void Expect(TimeSpan time)
+        void Expect(TimeSpan silenceMax)
         {
             if (client.IsAccepted)
             {
-                silence.CancelAfter(time);
+                silence.CancelAfter(silenceMax);
             }
         }
     }

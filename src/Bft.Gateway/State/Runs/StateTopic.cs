@@ -3,6 +3,7 @@ using Bft.Configuration;
 using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
+using Bft.Wire.Dialing;
 
 namespace Bft.Gateway;
 
@@ -79,12 +80,19 @@ internal sealed class StateTopic : IOwnTopic
 
     public static Topic TopicOf(BftClient client, string prefix) => new($"{prefix}{client.Cluster.NameOf(client.Identity)}");
 
+    /// <summary>Returns what repeats a call about a gateway's own topic, and logs its failures.</summary>
+    public static Retry RetryFor(Topic topic, Monitoring monitoring, TimeProvider time) => new(Backoff.Background, time)
+    {
+        When = Failures.IsTransient,
+        OnFailed = error => monitoring.OnStateTopicFailed(topic, error.Message),
+    };
+
     public static long BytesMaxOf(TopicPolicy? policy) => GatewayState.NeededBytesMax(policy) / TopicBytesPerStateByte;
 
     public async Task<bool> TakeOverAsync(CancellationToken cancellationToken)
     {
         Task decided = Task.WhenAny(_loaded.Task, _displaced.Task, _running).WaitAsync(cancellationToken);
-        await decided.WaitAsync(QuietWait, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await decided.WaitAsync(QuietWait, _time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!decided.IsCompleted && StateLock.Locked(() => Role.Phase) is RunPhase.Starting or RunPhase.Claiming && Role.ClaimsAtOnce)
         {
             _monitoring.Log.WaitingForState(Topic.Name);
@@ -133,7 +141,8 @@ internal sealed class StateTopic : IOwnTopic
         do
         {
             before = Volatile.Read(ref _sentParts);
-            await _ended.Task.WaitAsync(RunLifetime.StopWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _ended.Task.WaitAsync(RunLifetime.StopWait, _time, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         while (!_ended.Task.IsCompleted && Volatile.Read(ref _sentParts) - before > 1);
 
@@ -346,8 +355,7 @@ internal sealed class StateTopic : IOwnTopic
         Cursor end = await _reader.FindEndAsync(cancellationToken);
         if (!isFirst)
         {
-            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            limit.CancelAfter(FollowerWait);
+            using CancellationTokenSource limit = _time.StartTimeout(FollowerWait, cancellationToken);
             await StateLock.WaitUntilAsync(_read, () => Role.Position.Covers(end), limit.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -414,10 +422,12 @@ internal sealed class StateTopic : IOwnTopic
             await Task.WhenAll(certified).WaitAsync(cancellationToken);
             isCertified = true;
         }
-        catch (Exception error) when (Retries.IsPassing(error))
+        catch (Exception error) when (error.IsTransient())
         {
-            Report(error);
-            await _time.PauseAsync(Retries.Delay(), cancellationToken);
+            _monitoring.OnStateTopicFailed(Topic, error.Message);
+
+            // The role does not repeat a lost record, but writes another as soon as it hears of the loss.
+            await _time.PauseAsync(Backoff.Background.DelayAfter(retries: 1), cancellationToken);
         }
 
         Tell(now => Role.OnWritten(isCertified, now));
@@ -427,13 +437,11 @@ internal sealed class StateTopic : IOwnTopic
     {
         try
         {
-            await Retries.RunAsync(call, Report, _time, cancellationToken);
+            await RetryFor(Topic, _monitoring, _time).RunAsync(call, cancellationToken);
         }
         catch (FormatException error)
         {
             throw Unusable(Topic, error);
         }
     }
-
-    private void Report(Exception error) => _monitoring.OnStateTopicFailed(Topic, error.Message);
 }
