@@ -1,9 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
-using System.Text.Json;
 using Bft.Client;
-using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Receiving;
 
@@ -14,12 +12,6 @@ internal sealed class EventSender(
     EventIds ids, Access access, BftClient client, StateLock stateLock, RunLifetime lifetime, Monitoring monitoring, TimeProvider time,
     PipeWriter output, User user, SubjectFilter? filter)
 {
-    private const string GapAdvice = "Retention or a restore has taken messages that this reader has not read. "
-        + "To go on without them, POST /cursors/NAME?acceptGaps, or read with the parameter allowGaps.";
-
-    private const string LargeAdvice = "The next message is large, and an event stream cannot carry it. Read it as a job or with "
-        + "`bft subscribe`. To go on without its content, read with the parameter allowGaps.";
-
     private const int BytesPerFlush = 64 * 1024;
 
     /// <summary>One pass looks at this many messages at most, because it holds the lock.</summary>
@@ -45,6 +37,7 @@ internal sealed class EventSender(
             _events.Add((null, null, gap));
             _isAtGap = start.StopsAtGap;
         });
+        using EventWriter events = new(output);
         await using ITimer timer = time.SetEvery(Tick, _signal);
         monitoring.CountConnection(1);
         try
@@ -53,17 +46,17 @@ internal sealed class EventSender(
             WriteId(source, isLast: true);
             if (start.IsReset)
             {
-                WriteEvent("event: reset\n", fields => fields.WriteString("event", "reset"));
+                events.WritePlain("reset");
             }
 
             long flushedAt = 0, idAt = 0;
             while (!start.Feed.IsBarred && access.Renew(user) is { } present && present.MayRead(start.Feed.Topic))
             {
-                Take(start, reader, source, present);
-                WriteEvents();
+                Take(start, reader, source, events, present);
+                WriteEvents(events);
                 if (_large is not null)
                 {
-                    WriteLarge(_large);
+                    events.WriteLarge(_large, client.Cluster.NameOf(_large.Publisher));
                 }
 
                 if (_isAtGap || _large is not null)
@@ -108,7 +101,7 @@ internal sealed class EventSender(
         }
     }
 
-    private void Take(Start start, FeedReader reader, EventIds.Source source, User present)
+    private void Take(Start start, FeedReader reader, EventIds.Source source, EventWriter events, User present)
     {
         TopicFeed feed = start.Feed;
         using (stateLock.Enter())
@@ -118,7 +111,7 @@ internal sealed class EventSender(
                 (_purgedUpTo, _hasMovedSinceId) = (feed.PurgedUpTo, true);
                 reader.OnPurged(feed.Now());
                 source.OnPurged();
-                WriteEvent("event: purged\n", fields => fields.WriteString("event", "purged"));
+                events.WritePlain("purged");
             }
 
             for (int steps = 0, bytes = 0; steps < StepsPerPass && bytes < BytesPerFlush; steps++)
@@ -161,71 +154,23 @@ internal sealed class EventSender(
         }
     }
 
-    private void WriteEvents()
+    private void WriteEvents(EventWriter events)
     {
         foreach ((Entry? entry, string? id, SlotsSkipped? gap) in _events)
         {
             if (gap is not null)
             {
-                WriteGap(gap);
+                events.WriteGap(gap, isEnd: _isAtGap);
             }
             else
             {
-                WriteMessage(entry!, id);
+                monitoring.OnDelivered();
+                events.WriteMessage(entry!, client.Cluster.NameOf(entry!.Publisher), id);
             }
         }
 
         _hasMovedSinceId |= _events is [.., { Gap: not null }];
         _events.Clear();
-    }
-
-    private void WriteEvent(string head, Action<Utf8JsonWriter> fields)
-    {
-        // JSON has no raw line ends, so a payload cannot end its event or begin another.
-        Encoding.UTF8.GetBytes($"{head}data: ", output);
-        output.WriteObject(fields);
-        output.Write("\n\n"u8);
-    }
-
-    private void WriteGap(SlotsSkipped gap) => WriteEvent(_isAtGap ? "event: gap\n" : "event: skipped\n", fields =>
-    {
-        fields.WriteString("event", _isAtGap ? "gap" : "skipped");
-        fields.WriteString("stream", gap.Stream.ToString());
-        fields.WriteNumber("first", gap.First.Value);
-        fields.WriteNumber("floor", gap.Floor.Value);
-        if (_isAtGap)
-        {
-            fields.WriteString("detail", GapAdvice);
-        }
-    });
-
-    private void WriteLarge(Entry entry) => WriteEvent("event: large\n", fields =>
-    {
-        fields.WriteString("event", "large");
-        MessageJson.WritePublisher(fields, entry.Publisher, client.Cluster.NameOf(entry.Publisher));
-        MessageJson.WritePosition(fields, entry.Position);
-        fields.WriteString("detail", LargeAdvice);
-    });
-
-    private void WriteMessage(Entry entry, string? id)
-    {
-        monitoring.OnDelivered();
-        WriteEvent(id is null ? "" : $"id: {id}\n", fields =>
-        {
-            fields.WriteString("event", "message");
-            MessageJson.WritePublisher(fields, entry.Publisher, client.Cluster.NameOf(entry.Publisher));
-            MessageJson.WritePosition(fields, entry.Position);
-            fields.WriteBoolean("redelivery", false);
-            fields.WriteBoolean("possibleRepeat", entry.IsPossibleRepeat);
-            if (entry.Error is null)
-            {
-                MessageJson.Write(fields, entry.Message);
-            }
-            else
-            {
-                fields.WriteString("error", entry.Error);
-            }
-        });
     }
 
     /// <param name="Feed">The topic.</param>

@@ -4,7 +4,6 @@ using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
-using Bft.Protocol.Receipts;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.WebUtilities;
 
@@ -54,15 +53,8 @@ internal sealed class HttpApi(
             writer.OnFailed(error);
             monitoring.OnRefused(AddressOf(http), detail);
             http.Response.StatusCode = status;
-            await http.AnswerAsync(
-                fields =>
-                {
-                    fields.WriteString("type", "about:blank");
-                    fields.WriteString("title", ReasonPhrases.GetReasonPhrase(status));
-                    fields.WriteNumber("status", status);
-                    fields.WriteString("detail", detail);
-                },
-                "application/problem+json");
+            ProblemAnswer answer = new("about:blank", ReasonPhrases.GetReasonPhrase(status), status, detail);
+            await http.AnswerAsync(answer, AnswerJson.Default.ProblemAnswer, "application/problem+json");
         }
     }
 
@@ -167,15 +159,9 @@ internal sealed class HttpApi(
         }
 
         PublishedMessage published = await writer.PublishAsync(new(topic, message), wantsReceipt, cancellationToken);
-        await http.AnswerAsync(fields =>
-        {
-            fields.WriteString("topic", topic.Name);
-            MessageJson.WritePosition(fields, published.MessagePosition);
-            if (wantsReceipt)
-            {
-                fields.WriteBase64String("receipt", published.ToReceipt().Encode());
-            }
-        });
+        MessagePosition at = published.MessagePosition;
+        byte[]? receipt = wantsReceipt ? published.ToReceipt().Encode() : null;
+        await http.AnswerAsync(new(topic.Name, at.Stream.ToString(), at.Sequence.Value, at.Index, receipt), AnswerJson.Default.PublishedAnswer);
     }
 
     private async Task ServeWebSocketAsync(HttpContext http)

@@ -47,15 +47,9 @@ internal sealed class Mailboxes(
                 + "reveal the recipient's answers to others. The recipient must upgrade Bft.");
         }
 
-        await http.AnswerAsync(fields =>
-        {
-            MessageJson.WritePosition(fields, sent.Published.MessagePosition);
-            fields.WriteBoolean("accepted", isAccepted);
-            if (wantsReceipt)
-            {
-                fields.WriteBase64String("receipt", (sent.Acceptance ?? sent.Published.ToReceipt()).Encode());
-            }
-        });
+        MessagePosition at = sent.Published.MessagePosition;
+        byte[]? receipt = wantsReceipt ? (sent.Acceptance ?? sent.Published.ToReceipt()).Encode() : null;
+        await http.AnswerAsync(new(at.Stream.ToString(), at.Sequence.Value, at.Index, isAccepted, receipt), AnswerJson.Default.SentAnswer);
     }
 
     public async Task RequestAsync(
@@ -71,7 +65,11 @@ internal sealed class Mailboxes(
             throw new Problem(502, "The responder has answered with a large message, which a request cannot return.");
         }
 
-        await http.AnswerAsync(fields => MessageJson.WriteReceived(fields, answer));
+        await http.AnswerInPiecesAsync(async json =>
+        {
+            await http.WriteReceivedAsync(json.Begin(), answer);
+            json.End();
+        });
     }
 
     public async Task ReadAsync(HttpContext http, User user, CancellationToken cancellationToken)
@@ -118,12 +116,17 @@ internal sealed class Mailboxes(
                 + "To give it up, get it with GET /inbox?allowGaps, and acknowledge it.");
         }
 
-        http.Response.StatusCode = message is null ? StatusCodes.Status204NoContent : StatusCodes.Status200OK;
-        await (message is null ? Task.CompletedTask : http.AnswerInPiecesAsync(fields =>
+        if (message is null)
         {
-            fields.WriteString("ack", $"/inbox/{message.Position}");
-            return http.WriteReceivedAsync(fields, message);
-        }));
+            http.Response.StatusCode = StatusCodes.Status204NoContent;
+            return;
+        }
+
+        await http.AnswerInPiecesAsync(async json =>
+        {
+            await http.WriteReceivedAsync(json.Begin(new($"/inbox/{message.Position}"), AnswerJson.Default.MailLinks), message);
+            json.End();
+        });
     }
 
     /// <summary>Acknowledges the oldest message, after answering it with the request's body if that is asked for.</summary>

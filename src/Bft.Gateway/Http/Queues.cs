@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Globalization;
 using System.Security.Cryptography;
 using Bft.Client;
@@ -156,23 +157,27 @@ internal sealed class Queues(
 
     private async Task AnswerAsync(HttpContext http, (string Id, Job Job)[] jobs)
     {
-        http.Response.StatusCode = jobs.Length == 0 ? StatusCodes.Status204NoContent : StatusCodes.Status200OK;
-        await (jobs.Length == 0 ? Task.CompletedTask : http.AnswerInPiecesAsync(async fields =>
+        if (jobs.Length == 0)
         {
-            fields.WriteStartArray("jobs");
-            foreach ((string id, Job job) in jobs)
+            http.Response.StatusCode = StatusCodes.Status204NoContent;
+            return;
+        }
+
+        // The list is written around its jobs, because a large one is sent while it is read.
+        await http.AnswerInPiecesAsync(async json =>
+        {
+            for (int i = 0; i < jobs.Length; i++)
             {
+                (string id, Job job) = jobs[i];
                 monitoring.OnDelivered();
-                fields.WriteStartObject();
-                fields.WriteString("ack", $"/jobs/{id}/ack");
-                fields.WriteString("nak", $"/jobs/{id}/nak");
-                fields.WriteString("job", id);
-                await http.WriteReceivedAsync(fields, job, ExtendAll);
-                fields.WriteEndObject();
+                http.Response.BodyWriter.Write(i == 0 ? """{"jobs":["""u8 : ","u8);
+                JobLinks links = new($"/jobs/{id}/ack", $"/jobs/{id}/nak", id);
+                await http.WriteReceivedAsync(json.Begin(links, AnswerJson.Default.JobLinks), job, ExtendAll);
+                json.End();
             }
 
-            fields.WriteEndArray();
-        }));
+            http.Response.BodyWriter.Write("]}"u8);
+        });
 
         // The worker can begin none of the jobs before it has the whole answer.
         void ExtendAll()

@@ -1,7 +1,7 @@
 using System.Buffers.Text;
 using System.Text;
 using Bft.Client;
-using Bft.Messaging;
+using Bft.Crypto;
 using Bft.Protocol.Receipts;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -38,22 +38,12 @@ internal sealed class ReceiptCheck(BftClient client, RequestBodies bodies, Limit
             throw new Problem(422, verdict.Summary);
         }
 
-        await http.AnswerAsync(fields =>
-        {
-            fields.WriteString("summary", verdict.Summary);
-            fields.WriteString("topic", receipt.Header.Topic.Name);
-            MessageJson.WritePublisher(fields, receipt.Header.Publisher, client.Cluster.NameOf(receipt.Header.Publisher));
-            fields.WriteNumber("witnesses", receipt.Certificate.WitnessCount);
-            fields.WriteStartArray("messages");
-            foreach (ProvenMessage proven in receipt.Messages)
-            {
-                fields.WriteStartObject();
-                MessageJson.WritePosition(fields, new MessagePosition(receipt.Header.Id, receipt.Sequence, proven.Position));
-                MessageJson.Write(fields, proven.Content.Message);
-                fields.WriteEndObject();
-            }
-
-            fields.WriteEndArray();
-        });
+        PublicKey publisher = receipt.Header.Publisher;
+        VerifiedMessage[] messages = [.. receipt.Messages.Select(
+            proven => new VerifiedMessage(new(receipt.Header.Id, receipt.Sequence, proven.Position), proven.Content.Message))];
+        VerifiedAnswer answer = new(
+            verdict.Summary, receipt.Header.Topic.Name, publisher.ToString(), client.Cluster.NameOf(publisher),
+            receipt.Certificate.WitnessCount, messages);
+        await http.AnswerAsync(answer, AnswerJson.Default.VerifiedAnswer);
     }
 }

@@ -1,6 +1,4 @@
-using System.Buffers;
 using System.Text;
-using System.Text.Json;
 using Bft.Configuration;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
@@ -9,7 +7,7 @@ using Microsoft.AspNetCore.WebUtilities;
 
 namespace Bft.Gateway;
 
-/// <summary>Reads the parts of a request, and writes JSON answers.</summary>
+/// <summary>Reads the parts of a request.</summary>
 internal static class Requests
 {
     private static readonly TimeSpan TimeMax = TimeSpan.FromMinutes(10);
@@ -85,21 +83,6 @@ internal static class Requests
         Headers = [.. request.Headers.Where(header => IsKept(header.Key.ToLowerInvariant())).SelectMany(
             header => header.Value.Select(value => new MessageHeader(header.Key.ToLowerInvariant(), Encoding.UTF8.GetBytes(value ?? ""))))],
     };
-
-    public static void WriteObject(this IBufferWriter<byte> output, Action<Utf8JsonWriter> fields)
-    {
-        using Utf8JsonWriter json = new(output);
-        json.WriteStartObject();
-        fields(json);
-        json.WriteEndObject();
-    }
-
-    public static async Task AnswerAsync(this HttpContext http, Action<Utf8JsonWriter> fields, string contentType = "application/json")
-    {
-        http.Response.ContentType = contentType;
-        http.Response.BodyWriter.WriteObject(fields);
-        await http.Response.BodyWriter.WriteAsync("\n"u8.ToArray(), http.RequestAborted);
-    }
 
     private static bool IsKept(string header) => header.StartsWith("ce-", StringComparison.Ordinal)
         || header is Entry.ExchangeHeader or Entry.RoutingKeyHeader;

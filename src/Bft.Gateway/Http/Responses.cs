@@ -1,29 +1,39 @@
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Bft.Messaging;
 using Microsoft.AspNetCore.Http;
 
 namespace Bft.Gateway;
 
-/// <summary>Answers with jobs or mail. The caller acknowledges them next, so a large one comes with all its content.</summary>
-internal static class ReceivedJson
+/// <summary>Answers a request with one line of JSON.</summary>
+internal static class Responses
 {
+    private const string ContentType = "application/json";
     private const int PieceBytes = 48 * 1024;
 
-    /// <summary>Answers with one object, whose fields may be sent before the last one is written.</summary>
-    public static async Task AnswerInPiecesAsync(this HttpContext http, Func<Utf8JsonWriter, Task> fields)
+    public static Task AnswerAsync<T>(this HttpContext http, T answer, JsonTypeInfo<T> format, string contentType = ContentType) =>
+        http.AnswerInPiecesAsync(
+            json =>
+            {
+                json.Write(answer, format);
+                return Task.CompletedTask;
+            },
+            contentType);
+
+    /// <summary>Answers with an object whose beginning may be sent before its end is written.</summary>
+    public static async Task AnswerInPiecesAsync(this HttpContext http, Func<JsonOutput, Task> write, string contentType = ContentType)
     {
-        http.Response.ContentType = "application/json";
-        await using (Utf8JsonWriter json = new(http.Response.BodyWriter))
+        http.Response.ContentType = contentType;
+        using (JsonOutput json = new(http.Response.BodyWriter))
         {
-            json.WriteStartObject();
-            await fields(json);
-            json.WriteEndObject();
+            await write(json);
         }
 
         await http.Response.BodyWriter.WriteAsync("\n"u8.ToArray(), http.RequestAborted);
     }
 
-    /// <summary>Writes a message's fields. It reads a large content from the disk only as fast as the client takes it.</summary>
+    /// <summary>Writes the fields of a job or a mail. The caller acknowledges it next, so a large one comes with all its content.</summary>
+    /// <remarks>That content is read from the disk only as fast as the client takes it.</remarks>
     public static async Task WriteReceivedAsync(
         this HttpContext http, Utf8JsonWriter fields, ReceivedMessage message, Action? onProgress = null)
     {
