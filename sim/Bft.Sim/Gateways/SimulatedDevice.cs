@@ -5,9 +5,9 @@ namespace Bft.Sim.Gateways;
 
 /// <summary>A message of the <see cref="SimulatedDevice"/> in its topic.</summary>
 /// <param name="Number">Counts the device's messages.</param>
-/// <param name="Mark">What the gateway has saved with it.</param>
+/// <param name="Tag">What the gateway has saved with it.</param>
 /// <param name="IsOfNewestRun">Whether the device had not been at a newer run before.</param>
-internal sealed record Payment(int Number, PacketMark Mark, bool IsOfNewestRun);
+internal sealed record Payment(int Number, PacketTag Tag, bool IsOfNewestRun);
 
 /// <summary>G10: an MQTT client with a durable session, which publishes at QoS 2 and always uses one packet identifier.</summary>
 /// <remarks>It loses connections, and repeats its last packet at any run that serves, even at one that is replaced.</remarks>
@@ -55,7 +55,7 @@ internal sealed class SimulatedDevice(GatewaysRun run)
         foreach (ModelStream<Payment> stream in run.Payments.Streams)
         {
             if (stream.Messages.Take((int)read.PositionOf(stream.Id).Next.Value).Any(
-                first => first.Number == payment.Number && first.IsOfNewestRun && !(first.Mark.Number.Run > payment.Mark.Number.Run)))
+                first => first.Number == payment.Number && first.IsOfNewestRun && !(first.Tag.Number.Run > payment.Tag.Number.Run)))
             {
                 run.Ledger.Fail("exactly-once", $"Message {payment.Number} at QoS 2 is published again after it was read.");
             }

@@ -43,10 +43,10 @@ internal sealed class SimulatedSession : ISaved
             return;
         }
 
-        Payment payment = new(number, _ids.NextMark(PacketId), isOfNewestRun);
+        Payment payment = new(number, _ids.NextTag(PacketId), isOfNewestRun);
         TaskCompletionSource certified = new();
         _run.Device!.OnPublishing(payment, _position);
-        _ids.Add(payment.Mark, certified.Task);
+        _ids.Add(payment.Tag, certified.Task);
         _unsent.Enqueue((payment, certified));
         _answers.Enqueue((certified.Task, answer));
     }
@@ -94,7 +94,7 @@ internal sealed class SimulatedSession : ISaved
 
     private void Read() => _run.Payments.Read(_gateway.Machine.Place, _position, (stream, index) =>
     {
-        _ids.OnRead(stream.Messages[index].Mark);
+        _ids.OnRead(stream.Messages[index].Tag);
         _gateway.Store.SaveLater(this);
     });
 

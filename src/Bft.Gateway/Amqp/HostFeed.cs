@@ -137,7 +137,7 @@ internal sealed class HostFeed : IHostEvents
         _monitoring.OnExpired(Topic.Name, $"the queue {WireText.ToUnicode(queue.Name)}");
 
     public void OnLettersHeld(MessageQueue queue, MessageQueue target) =>
-        _monitoring.OnLettersHeld(Topic, WireText.ToUnicode(queue.Name), WireText.ToUnicode(target.Name));
+        _monitoring.OnDeadLettersWaiting(Topic, WireText.ToUnicode(queue.Name), WireText.ToUnicode(target.Name));
 
     public void OnDropped(MessageQueue queue, long count, string why)
     {
@@ -234,7 +234,7 @@ internal sealed class HostFeed : IHostEvents
             }
         }
 
-        _reader?.ReleaseRead();
+        _reader?.FreeRead();
     }
 
     private void FinishRecovery(Cursor end)
@@ -370,7 +370,7 @@ internal sealed class HostFeed : IHostEvents
     private void NoteOutcome(Entry entry, Routing routing)
     {
         if (routing != Routing.Queued && InFlight > 0
-            && _mapping.MarksOf(entry).HasFlag(routing == Routing.Rejected ? PublishMarks.Confirmed : PublishMarks.Mandatory))
+            && _mapping.FlagsOf(entry).HasFlag(routing == Routing.Rejected ? PublishFlags.Confirmed : PublishFlags.Mandatory))
         {
             _outcomes[entry.Position] = routing;
         }

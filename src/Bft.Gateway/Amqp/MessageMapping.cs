@@ -11,7 +11,7 @@ namespace Bft.Gateway.Amqp;
 
 /// <summary>What only the gateway that has published a message needs to know of it.</summary>
 [Flags]
-internal enum PublishMarks : byte
+internal enum PublishFlags : byte
 {
     None = 0,
 
@@ -29,12 +29,12 @@ internal enum PublishMarks : byte
 internal sealed class MessageMapping(BftClient client, GatewayOptions options, Monitoring monitoring, TimeProvider time)
 {
     private const string PropertiesHeader = "amqp-properties";
-    private const string MarksHeader = "amqp-marks";
+    private const string FlagsHeader = "amqp-marks";
     private const string TimeHeader = "bft-time";
     private const string PublisherHeader = "bft-publisher";
 
-    /// <summary>With this bit the marks are no UTF-8, which all headers of the gateway's MQTT and HTTP clients are.</summary>
-    private const byte MarksBase = 0x80;
+    /// <summary>With this bit the flags are no UTF-8, which all headers of the gateway's MQTT and HTTP clients are.</summary>
+    private const byte FlagsBase = 0x80;
     private const int OwnHeadersMax = 5;
     private const int ManifestHeadersBytes = 64;
     private const int CopiedHeadersMax = 32;
@@ -61,7 +61,7 @@ internal sealed class MessageMapping(BftClient client, GatewayOptions options, M
         ((List<MessageHeader>)publication.Message.Headers!)[0] = new(TimeHeader, DigitsOf(nowMs));
 
     /// <exception cref="AmqpException">The message is too large.</exception>
-    public Publication ToPublication(Topic topic, Content sent, PublishMarks marks)
+    public Publication ToPublication(Topic topic, Content sent, PublishFlags flags)
     {
         byte[] key = WireText.ToBytes(sent.RoutingKey);
         List<MessageHeader> headers = new(OwnHeadersMax)
@@ -71,9 +71,9 @@ internal sealed class MessageMapping(BftClient client, GatewayOptions options, M
             new(Entry.RoutingKeyHeader, key),
             new(PropertiesHeader, sent.Properties.Bytes),
         };
-        if (marks != PublishMarks.None)
+        if (flags != PublishFlags.None)
         {
-            headers.Add(new(MarksHeader, new[] { (byte)(MarksBase | (byte)marks) }));
+            headers.Add(new(FlagsHeader, new[] { (byte)(FlagsBase | (byte)flags) }));
         }
 
         headers.AddRange(sent.Properties.Headers.Bytes.IsEmpty ? [] : TextHeadersOf(sent.Properties.Headers));
@@ -102,10 +102,10 @@ internal sealed class MessageMapping(BftClient client, GatewayOptions options, M
     public bool IsFromOwnClient(Entry entry) =>
         entry.Publisher == client.Identity && entry.FindHeader(PropertiesHeader) is not null;
 
-    public PublishMarks MarksOf(Entry entry) =>
-        entry.Header(MarksHeader).Span is [>= MarksBase and var marks] && client.IsOwn(entry.Publisher)
-            ? (PublishMarks)(marks - MarksBase)
-            : PublishMarks.None;
+    public PublishFlags FlagsOf(Entry entry) =>
+        entry.Header(FlagsHeader).Span is [>= FlagsBase and var flags] && client.IsOwn(entry.Publisher)
+            ? (PublishFlags)(flags - FlagsBase)
+            : PublishFlags.None;
 
     /// <summary>Returns what the gateway's consumers will get of a message that one of its clients sends.</summary>
     public Content AsDelivered(Content sent) =>
@@ -123,7 +123,7 @@ internal sealed class MessageMapping(BftClient client, GatewayOptions options, M
         }
 
         BasicProperties properties = CarriedBy(entry) ?? DerivedFrom(entry);
-        bool keepsUser = properties.Find(Property.UserId) is null || MarksOf(entry).HasFlag(PublishMarks.UserChecked);
+        bool keepsUser = properties.Find(Property.UserId) is null || FlagsOf(entry).HasFlag(PublishFlags.UserChecked);
         Content content = Complete(
             exchange is null && key is null ? Topology.TopicExchange : WireText.Of(exchange.GetValueOrDefault().Span),
             key is { } given ? WireText.Of(given.Span) : WireText.FromUnicode(entry.Message.Subject.Replace('/', '.')),

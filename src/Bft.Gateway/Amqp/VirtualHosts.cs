@@ -98,7 +98,7 @@ internal sealed class VirtualHosts(
             needs.NeedsAll = true;
             if (_unserved.Add(topic))
             {
-                monitoring.OnNotReleased(
+                monitoring.OnDoneNotReported(
                     $"The topic '{OwnTopic}' holds queues that this gateway does not serve, and which may need all of '{topic}'. "
                     + "Start with the --amqp and --vhost of the earlier runs, or purge the first topic.");
             }

@@ -17,7 +17,7 @@ internal sealed class Monitoring : IDisposable
     private readonly Lines _expiries = new("expired messages");
     private readonly Lines _gaps = new("deleted messages");
     private readonly Lines _failures = new("reading from the witnesses");
-    private readonly Lines _heldLetters = new("waiting dead letters");
+    private readonly Lines _waitingDeadLetters = new("waiting dead letters");
     private readonly ConcurrentDictionary<string, Func<double>> _gauges = new(StringComparer.Ordinal); // bound: the metrics
     private readonly ConcurrentDictionary<string, bool> _ignoredArguments = new(StringComparer.Ordinal); // bound: the known ones
     private long _skipped;
@@ -127,8 +127,8 @@ internal sealed class Monitoring : IDisposable
         Within(_losses)?.QueueDropped(queue, topic.Name, count, reason);
     }
 
-    public void OnLettersHeld(Topic topic, string queue, string target) =>
-        Within(_heldLetters)?.LettersHeld(queue, topic.Name, target);
+    public void OnDeadLettersWaiting(Topic topic, string queue, string target) =>
+        Within(_waitingDeadLetters)?.LettersHeld(queue, topic.Name, target);
 
     /// <summary>Logs each argument only for its first queue, because programs give it to all of theirs.</summary>
     public void OnIgnoredArguments(string queue, IEnumerable<string> arguments)
@@ -169,14 +169,14 @@ internal sealed class Monitoring : IDisposable
 
     public void OnReadFailed(Topic topic, string reason) => Within(_failures)?.ReadFailed(topic.Name, reason);
 
-    public void OnNotReleased(string reason) => Within(_failures)?.NotReleased(reason);
+    public void OnDoneNotReported(string reason) => Within(_failures)?.NotReleased(reason);
 
     public void OnListFailed(string reason) => Within(_failures)?.ListFailed(reason);
 
     /// <summary>Logs how many lines were over the rate since the last call.</summary>
     public void ReportOmitted()
     {
-        foreach (Lines lines in (Lines[])[_refusals, _losses, _expiries, _gaps, _failures, _heldLetters])
+        foreach (Lines lines in (Lines[])[_refusals, _losses, _expiries, _gaps, _failures, _waitingDeadLetters])
         {
             if (lines.TakeOmitted() is > 0 and var count)
             {
@@ -192,7 +192,7 @@ internal sealed class Monitoring : IDisposable
         _expiries.Dispose();
         _gaps.Dispose();
         _failures.Dispose();
-        _heldLetters.Dispose();
+        _waitingDeadLetters.Dispose();
         Meter.Dispose();
     }
 

@@ -4,7 +4,7 @@ using Bft.Protocol.Receiving;
 namespace Bft.Gateway;
 
 /// <summary>Reads from the witnesses what a reader has missed. Callers must hold the state's lock.</summary>
-/// <remarks>It holds messages only while it has a slot, and gives that up to others if its reader is slow or has had a turn.</remarks>
+/// <remarks>It holds messages only while it has a slot, and gives that up to others if its reader is slow or has had its time.</remarks>
 #pragma warning disable CA1001 // End disposes the token source.
 internal sealed class CatchUp(
     TopicFeed feed, Cursor position, Action wake, TopicSet feeds, TopicSource source, EntryDecoder decoder, StateLock stateLock,
@@ -12,7 +12,7 @@ internal sealed class CatchUp(
 #pragma warning restore CA1001
 {
     private const int BufferBytes = 256 * 1024;
-    private const int TurnMs = 10_000;
+    private const int SlotTimeMs = 10_000;
     private const int StallMs = 500;
 
     private readonly Queue<Entry> _entries = new(); // bound: twice BufferBytes
@@ -53,7 +53,7 @@ internal sealed class CatchUp(
         using (stateLock.Enter())
         {
             long now = time.MonotonicMs;
-            return _beganAt < now - TurnMs || (_entries.Count > 0 && _movedAt < now - StallMs);
+            return _beganAt < now - SlotTimeMs || (_entries.Count > 0 && _movedAt < now - StallMs);
         }
     }
 

@@ -20,14 +20,14 @@ internal sealed class Entry : IRetainedMessage
     /// <summary>Grows with each message that a feed reads. It is 0 for others.</summary>
     public long Number { get; init; }
 
-    /// <summary>Names it in the saved state, while deliveries that are saved hold it.</summary>
+    /// <summary>Names it in the saved state, while deliveries that are saved refer to it.</summary>
     public long SavedAs { get; set; }
 
-    /// <summary>How many deliveries hold it in memory. The properties with setters change under the state's lock.</summary>
-    public int Holders { get; set; }
+    /// <summary>How many deliveries keep it in memory. The properties with setters change under the state's lock.</summary>
+    public int Deliveries { get; set; }
 
     /// <summary>How many of those are saved.</summary>
-    public int SavedHolders { get; set; }
+    public int SavedDeliveries { get; set; }
 
     /// <summary>The share that it counts against while it is retained. Its publisher may lose its name meanwhile.</summary>
     public RetainedBudget.Share? RetainedShare { get; set; }

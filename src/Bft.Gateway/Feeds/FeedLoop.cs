@@ -12,7 +12,7 @@ internal sealed class FeedLoop(
 {
     /// <summary>The lock is free between so many messages, because one message may go to every session.</summary>
     private const int EntriesPerLock = 32;
-    private const int TurnMs = 2000;
+    private const int SlotTimeMs = 2000;
     private const int QuietMs = 15;
 
     private CancellationTokenSource? _attempt;
@@ -89,7 +89,7 @@ internal sealed class FeedLoop(
         {
             bool asksForEnd = needsCheck;
             needsCheck = true; // The topic may have grown before the next try.
-            await TakeTurnAsync(asksForEnd ? await FindEndAsync(token) : null, token);
+            await ReadInSlotAsync(asksForEnd ? await FindEndAsync(token) : null, token);
         },
         cancellationToken);
 
@@ -127,7 +127,7 @@ internal sealed class FeedLoop(
         }
     }
 
-    private async Task TakeTurnAsync(Cursor? end, CancellationToken cancellationToken)
+    private async Task ReadInSlotAsync(Cursor? end, CancellationToken cancellationToken)
     {
         if (end is null && !StaysOpen && !feed.IsLagging)
         {
@@ -135,17 +135,17 @@ internal sealed class FeedLoop(
         }
 
         await source.FeedSlots.RunAsync(
-            async turn =>
+            async slot =>
             {
                 (_openedAt, _readAt, _isFollowing) = (time.MonotonicMs, 0, false);
                 if (end is not null)
                 {
-                    await ReadAsync(new SubscriptionOptions { Until = end, KnownEnd = end }, idle: null, turn);
+                    await ReadAsync(new SubscriptionOptions { Until = end, KnownEnd = end }, idle: null, slot);
                     end = Reach(end);
                 }
 
                 _isFollowing = true;
-                await (source.FeedSlots.IsShort && !feed.IsLagging ? Task.CompletedTask : FollowAsync(turn));
+                await (source.FeedSlots.IsShort && !feed.IsLagging ? Task.CompletedTask : FollowAsync(slot));
             },
             MayLeave,
             cancellationToken);
@@ -155,19 +155,19 @@ internal sealed class FeedLoop(
         }
     }
 
-    /// <summary>A turn counts only with a batch, so that each one makes progress even on a slow line.</summary>
+    /// <summary>Its time in the slot counts only with a batch, so that it makes progress even on a slow line.</summary>
     private bool MayLeave() => time.MonotonicMs is var now
-        && ((_readAt > 0 && _openedAt < now - TurnMs) || (_isFollowing && !feed.IsLagging && _readAt < now - QuietMs));
+        && ((_readAt > 0 && _openedAt < now - SlotTimeMs) || (_isFollowing && !feed.IsLagging && _readAt < now - QuietMs));
 
-    private async Task FollowAsync(CancellationToken turn)
+    private async Task FollowAsync(CancellationToken slot)
     {
-        turn.ThrowIfCancellationRequested();
-        using CancellationTokenSource idle = time.StartTimeout(StaysOpen ? Timeout.InfiniteTimeSpan : idleTime, turn);
+        slot.ThrowIfCancellationRequested();
+        using CancellationTokenSource idle = time.StartTimeout(StaysOpen ? Timeout.InfiniteTimeSpan : idleTime, slot);
         try
         {
             await ReadAsync(new SubscriptionOptions(), StaysOpen ? null : idle, idle.Token);
         }
-        catch (OperationCanceledException) when (idle.IsCancellationRequested && !turn.IsCancellationRequested)
+        catch (OperationCanceledException) when (idle.IsCancellationRequested && !slot.IsCancellationRequested)
         {
             // The topic has been idle.
         }

@@ -29,7 +29,7 @@ internal sealed class FeedReader(TopicFeed feed, Cursor position, Action wake, A
 
     /// <summary>Frees the messages that it has read, unless other readers may come for them.</summary>
     /// <remarks>The garbage collector would move each message that is kept, which slows a busy gateway.</remarks>
-    public void ReleaseRead()
+    public void FreeRead()
     {
         if (_last is { IsEvicted: false } && !feed.HasHadSeveralReaders)
         {

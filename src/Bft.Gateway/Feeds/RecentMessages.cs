@@ -33,7 +33,7 @@ internal sealed class RecentMessages
     public void Purge(Cursor head)
     {
         Reset(head);
-        _budget.Release(this);
+        _budget.Forget(this);
     }
 
     /// <summary>Evicts the messages up to a node, after which a reader can still go on.</summary>
@@ -68,7 +68,7 @@ internal sealed class RecentMessages
 
         public bool IsEvicted { get; private set; }
 
-        /// <summary>Cuts the link, or a reader that has stopped here would keep all later messages in memory.</summary>
+        /// <summary>Ends the link, or a reader that has stopped here would keep all later messages in memory.</summary>
         public Node? Evict()
         {
             (Node? next, Next, IsEvicted) = (Next, null, true);
@@ -82,7 +82,7 @@ internal sealed class RecentMessages
         private readonly Queue<(RecentMessages Topic, Node Node, int Bytes)> _oldestFirst = new(); // bound: Limits.RecentBytes
         private long _bytes;
 
-        public void Release(RecentMessages topic)
+        public void Forget(RecentMessages topic)
         {
             for (int left = _oldestFirst.Count; left > 0; left--)
             {

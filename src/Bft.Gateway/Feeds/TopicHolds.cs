@@ -43,7 +43,7 @@ internal sealed class TopicHolds(
             }
             catch (Exception error) when (error is BftException or IOException)
             {
-                monitoring.OnNotReleased(error.Message);
+                monitoring.OnDoneNotReported(error.Message);
             }
             catch (OperationCanceledException) when (lifetime.Stopping.IsCancellationRequested)
             {
@@ -66,11 +66,11 @@ internal sealed class TopicHolds(
         // One topic's failure must not keep the others full.
         foreach (TopicNeeds[] some in needs.Values.Chunk(4))
         {
-            await Task.WhenAll(some.Select(one => ReleaseAsync(one, cancellationToken)));
+            await Task.WhenAll(some.Select(one => ReportDoneAsync(one, cancellationToken)));
         }
     }
 
-    private async Task ReleaseAsync(TopicNeeds needs, CancellationToken cancellationToken)
+    private async Task ReportDoneAsync(TopicNeeds needs, CancellationToken cancellationToken)
     {
         try
         {
@@ -78,7 +78,7 @@ internal sealed class TopicHolds(
         }
         catch (BftException error)
         {
-            monitoring.OnNotReleased(error.Message);
+            monitoring.OnDoneNotReported(error.Message);
         }
     }
 

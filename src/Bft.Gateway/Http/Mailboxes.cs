@@ -15,7 +15,7 @@ internal sealed class Mailboxes(
     private static readonly TimeSpan OpenTimeout = TimeSpan.FromSeconds(10);
     private static readonly Task Never = new TaskCompletionSource().Task;
 
-    private readonly Lock _gate = new();
+    private readonly Lock _lock = new();
     private readonly InboxProgress _progress = new(state);
     private readonly InboxGaps _gaps = new(state);
     private readonly TaskCompletionSource _hasRead = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -97,10 +97,10 @@ internal sealed class Mailboxes(
         {
             message = null;
         }
-        catch (UndecryptableMailException held)
+        catch (UndecryptableMailException undecrypted)
         {
             _ = Open(user);
-            throw ProblemOf(held);
+            throw ProblemOf(undecrypted);
         }
 
         if (gapFound.IsCompleted)
@@ -146,7 +146,7 @@ internal sealed class Mailboxes(
             : message.Envelope is { Type: MessageType.Request, Id: not null } ? message.ReplyAsync(http.Request.Message(body), cancellationToken)
             : throw new Problem(409, "The message is not a request, so it cannot be answered."));
         Task saved = stateLock.Locked(() => _progress.SaveAsync(message.Position));
-        lock (_gate)
+        lock (_lock)
         {
             _ = inbox.TryPeek(out ReceivedMessage? oldest) && oldest == message && inbox.TryRead(out _);
         }
@@ -165,9 +165,9 @@ internal sealed class Mailboxes(
 
     private static Topic InboxOf(string client) => new($"inbox/{client}");
 
-    private static Problem ProblemOf(UndecryptableMailException held) => new(
+    private static Problem ProblemOf(UndecryptableMailException undecrypted) => new(
         409,
-        $"The message {held.Position} cannot be decrypted. It stays unread, and so does its sender's later mail. Copy the missing key "
+        $"The message {undecrypted.Position} cannot be decrypted. It stays unread, and so does its sender's later mail. Copy the missing key "
         + "to the gateway's folder encryption-keys. To give the message up, get it with GET /inbox?undecryptable, and acknowledge it.");
 
     private bool IsExpired(ReceivedMessage message) => message.Envelope.Expires <= time.GetUtcNow();
@@ -200,13 +200,13 @@ internal sealed class Mailboxes(
     {
         string self = client.Cluster.NameOf(client.Identity) ?? "";
         Demand(user.MayRead(InboxOf(self)), self);
-        lock (_gate)
+        lock (_lock)
         {
             // A reading may have failed while nobody waited. The next request learns of that, and the one after it reads again.
-            if (undecryptable == false && _inbox?.Reader.Completion.Exception?.InnerException is UndecryptableMailException held)
+            if (undecryptable == false && _inbox?.Reader.Completion.Exception?.InnerException is UndecryptableMailException undecrypted)
             {
                 _inbox = null;
-                throw ProblemOf(held);
+                throw ProblemOf(undecrypted);
             }
 
             // The message that waits here may have been purged. If not, the next reading brings it again.

@@ -18,7 +18,7 @@ namespace Bft.Gateway.Migrations;
 /// </remarks>
 internal sealed class StateFileMove
 {
-    public const string MarkName = "state-in-topic";
+    public const string MovedFileName = "state-in-topic";
 
     /// <summary>Two processes that both have a state to move must not displace each other for ever, so these pauses differ widely.</summary>
     private static readonly Backoff AfterDisplacement = new(FirstMs: 5_000, MaxMs: 20_000);
@@ -33,7 +33,7 @@ internal sealed class StateFileMove
     private readonly Topic _topic;
     private readonly Dictionary<string, byte[]> _values; // under their keys in the topic; bound: the files
     private readonly string _movedKey;
-    private readonly bool _isMarked;
+    private readonly bool _wasMoved;
 
     private StateFileMove(MessageBus bus, GatewayOptions options, Monitoring monitoring, long place, string folder)
     {
@@ -43,14 +43,14 @@ internal sealed class StateFileMove
         _place = place;
         _folder = folder;
         _topic = StateTopic.TopicOf(_client, BuiltInTopics.Gateway);
-        _isMarked = File.Exists(Path.Combine(folder, MarkName));
+        _wasMoved = File.Exists(Path.Combine(folder, MovedFileName));
         string path = Path.Combine(folder, StateLog.Name);
-        Dictionary<string, byte[]> values = !_isMarked && File.Exists(path) ? StateLog.Read(path, Log) : new(StringComparer.Ordinal);
+        Dictionary<string, byte[]> values = !_wasMoved && File.Exists(path) ? StateLog.Read(path, Log) : new(StringComparer.Ordinal);
         _movedKey = $"{TopicStore.JsonPrefix}moved/{HashOf(values)}";
 
         // Beside a newer state, the files of sessions and cursors are only left over from a crash during an upgrade.
         Version1Files older = new(folder, values, Log);
-        if (!_isMarked && values.Count == 0)
+        if (!_wasMoved && values.Count == 0)
         {
             older.AddClients();
         }
@@ -151,7 +151,7 @@ internal sealed class StateFileMove
     private Dictionary<string, byte[]?> ChangesTo(Dictionary<string, byte[]> saved)
     {
         Dictionary<string, byte[]?> changes = new(StringComparer.Ordinal);
-        if (_isMarked)
+        if (_wasMoved)
         {
             // The state was moved before, but for the topics that the gateway did not serve then.
             foreach ((string key, byte[] value) in _values.Where(pair => !saved.ContainsKey(PositionKeyOf(pair.Key))))
@@ -208,13 +208,13 @@ internal sealed class StateFileMove
         return Convert.ToHexStringLower(hash.GetCurrentHash());
     }
 
-    /// <summary>The mark comes first, because a part of the files would have another hash.</summary>
+    /// <summary>The empty file comes first, because a part of the files would have another hash.</summary>
     private void SetAside(string[] files)
     {
         FileDisk disk = FileDisk.At(_folder);
-        if (!_isMarked)
+        if (!_wasMoved)
         {
-            disk.Create(MarkName).Dispose();
+            disk.Create(MovedFileName).Dispose();
             disk.FlushDirectory();
         }
 

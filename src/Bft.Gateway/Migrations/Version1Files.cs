@@ -44,7 +44,7 @@ internal sealed class Version1Files(string folder, Dictionary<string, byte[]> va
         HashSet<string> groups = new(StringComparer.Ordinal);
         ForEach(SharedGroup.Kind, Version1Json.Default.Version1Group, saved =>
         {
-            AddBacklogs($"{SharedGroup.Kind}/{saved.Filter.GroupKey}", saved.Cursors);
+            AddUnreadRanges($"{SharedGroup.Kind}/{saved.Filter.GroupKey}", saved.Cursors);
             groups.Add(saved.Filter.GroupKey);
         });
         ForEach(MqttSession.Kind.Name, Version1Json.Default.Version1Session, saved =>
@@ -55,7 +55,7 @@ internal sealed class Version1Files(string folder, Dictionary<string, byte[]> va
             }
 
             string[] read = [.. saved.Filters.SelectMany(filter => filter.Topics).Distinct(StringComparer.Ordinal)];
-            AddBacklogs($"{MqttSession.Kind}/{saved.ClientId}", saved.Cursors);
+            AddUnreadRanges($"{MqttSession.Kind}/{saved.ClientId}", saved.Cursors);
             Put(MqttSession.Kind, saved.ClientId, new(saved.User, read, saved.ExpirySeconds, saved.OfflineSince, saved.Origin, []));
             foreach (Filter filter in saved.Filters)
             {
@@ -71,11 +71,11 @@ internal sealed class Version1Files(string folder, Dictionary<string, byte[]> va
 
     private static JsonArray ArrayOf(IEnumerable<JsonObject> items) => new([.. items.Select(item => item.DeepClone())]);
 
-    private void AddBacklogs(string queue, byte[][] cursors)
+    private void AddUnreadRanges(string queue, byte[][] cursors)
     {
         foreach (byte[] cursor in cursors)
         {
-            Put(Backlog.Kind, $"{queue}\0{Cursors.Parse(cursor).Topic}", new Backlog.Saved(queue, cursor, []));
+            Put(UnreadRange.Kind, $"{queue}\0{Cursors.Parse(cursor).Topic}", new UnreadRange.Saved(queue, cursor, []));
         }
     }
 

@@ -35,11 +35,11 @@ internal sealed class MessageMap(
 
     /// <param name="packet">A PUBLISH whose alias is resolved.</param>
     /// <param name="user">Who sent it.</param>
-    /// <param name="origin">Marks the message for a session that does not want its own.</param>
-    /// <param name="mark">Lets the next run know that a will or a message at QoS 2 is published.</param>
+    /// <param name="origin">Tags the message for a session that does not want its own.</param>
+    /// <param name="tag">Lets the next run know that a will or a message at QoS 2 is published.</param>
     /// <returns>Null for the state of a bridge, if that has no place here.</returns>
     /// <exception cref="MqttRefusal">The message cannot be published.</exception>
-    public Publication? ToPublication(MqttPublishPacket packet, User user, byte[]? origin, MessageHeader? mark = null)
+    public Publication? ToPublication(MqttPublishPacket packet, User user, byte[]? origin, MessageHeader? tag = null)
     {
         (Topic Topic, string Subject)? target = names.Resolve(packet.Topic);
         if (target is not var (topic, subject) || !user.MayPublish(topic) || !writer.MayPublish(topic))
@@ -66,7 +66,7 @@ internal sealed class MessageMap(
         Add(ResponseHeader, packet.ResponseTopic is { } response ? Encoding.UTF8.GetBytes(response) : null);
         Add(CorrelationHeader, packet.CorrelationData);
         Add(OriginHeader, origin);
-        if (mark is { } known)
+        if (tag is { } known)
         {
             (headers ??= []).Add(known);
         }

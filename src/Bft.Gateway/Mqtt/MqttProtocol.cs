@@ -59,7 +59,7 @@ internal sealed class MqttProtocol(
     {
         messages.ReportLosses(feed, entry, hasSubscribers: subscriptions.Count > 0);
         router.Route(feed, entry);
-        broker.ReadMark(entry);
+        broker.ReadTag(entry);
         wills.OnRead(entry);
     }
 

@@ -10,7 +10,7 @@ namespace Bft.Gateway;
 [JsonSerializable(typeof(Filter))]
 [JsonSerializable(typeof(Will))]
 [JsonSerializable(typeof(Outgoing.SavedMessage))]
-[JsonSerializable(typeof(Backlog.Saved), TypeInfoPropertyName = "SavedBacklog")]
+[JsonSerializable(typeof(UnreadRange.Saved), TypeInfoPropertyName = "SavedUnreadRange")]
 [JsonSerializable(typeof(MqttSession.Saved), TypeInfoPropertyName = "SavedSession")]
 [JsonSerializable(typeof(Outgoing.Saved), TypeInfoPropertyName = "SavedOutgoing")]
 [JsonSerializable(typeof(RetainedRun.Saved), TypeInfoPropertyName = "SavedRetainedRun")]

@@ -24,7 +24,7 @@ internal sealed class StateLock
         changed.WaitUntilAsync(_lock, isMet, cancellationToken);
 
     /// <exception cref="InvalidOperationException">This thread does not hold the lock.</exception>
-    public void AssertHeld()
+    public void AssertTaken()
     {
         if (!_lock.IsHeldByCurrentThread)
         {

@@ -99,7 +99,7 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
     /// <summary>Asks for a commit of all changes so far, without the usual delay.</summary>
     public void Request()
     {
-        stateLock?.AssertHeld();
+        stateLock?.AssertTaken();
         Requested = _taken + 1;
         Wanted.Set();
     }
@@ -144,7 +144,7 @@ internal abstract class StateStore(StateLock? stateLock, ILogger log)
 
     protected void OnChanged()
     {
-        stateLock?.AssertHeld();
+        stateLock?.AssertTaken();
         if (!_hasChanges)
         {
             _hasChanges = true;

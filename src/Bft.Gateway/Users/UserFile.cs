@@ -88,7 +88,7 @@ internal sealed class UserFile
         }
 
         // Each name has one place in the queue, so that devices with a wrong password do not keep other users waiting.
-        await account.Turn.WaitAsync(cancellationToken);
+        await account.Checking.WaitAsync(cancellationToken);
         try
         {
             if (!IsProven() && !account.Refuted.Any(wrong => wrong.AsSpan().SequenceEqual(quick)))
@@ -101,7 +101,7 @@ internal sealed class UserFile
         }
         finally
         {
-            account.Turn.Release();
+            account.Checking.Release();
         }
 
         bool IsProven() => account.Proven is { } known && CryptographicOperations.FixedTimeEquals(known, quick);
@@ -109,7 +109,7 @@ internal sealed class UserFile
 
     private sealed record Account(User? User, PasswordHash Hash)
     {
-        public SemaphoreSlim Turn { get; } = new(1);
+        public SemaphoreSlim Checking { get; } = new(1);
 
         /// <summary>A quick hash of the password, once the slow one has matched.</summary>
         public byte[]? Proven { get; set; }

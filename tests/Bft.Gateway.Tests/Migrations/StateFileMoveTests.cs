@@ -35,7 +35,7 @@ public sealed class StateFileMoveTests(GatewayCluster cluster)
         Assert.False(await HasSessionAsync(gateway, "latest"));
         await gateway.StopAsync();
         File.Move($"{file}.old", file);
-        File.Delete(Path.Combine(gateway.StateFolder, StateFileMove.MarkName));
+        File.Delete(Path.Combine(gateway.StateFolder, StateFileMove.MovedFileName));
         await gateway.StartAsync();
         Assert.True(await HasSessionAsync(gateway, "latest"));
         Assert.False(File.Exists(file));

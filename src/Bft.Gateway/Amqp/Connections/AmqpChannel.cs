@@ -95,7 +95,7 @@ internal sealed class AmqpChannel
         catch (AmqpException error) when (error.ClosesChannel)
         {
             await _client.Tracker.TrySettleAsync();
-            _client.Change(Release);
+            _client.Change(Close);
             _client.Outbox.SendClose(Number, error, _client.Current);
 
             // Programs ask whether a queue exists by a declaration that fails, which is no refusal.
@@ -113,7 +113,7 @@ internal sealed class AmqpChannel
     public void Send(Method method) => _client.Outbox.Send(Number, method);
 
     /// <summary>Gives back what the channel holds. The caller must hold the state's lock.</summary>
-    public void Release()
+    public void Close()
     {
         if (!IsClosed)
         {
@@ -131,7 +131,7 @@ internal sealed class AmqpChannel
             case Method.ChannelOpen:
                 throw new AmqpException(ReplyCode.ChannelError, "second 'channel.open' seen");
             case Method.ChannelClose:
-                _client.Change(Release);
+                _client.Change(Close);
                 Send(Method.ChannelCloseOk);
                 break;
             case Method.ChannelFlow:

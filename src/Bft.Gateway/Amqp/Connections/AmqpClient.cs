@@ -219,7 +219,7 @@ internal sealed class AmqpClient
     public void Close() => Change(() =>
     {
         (Outbox.IsEnding, Host.IsStopping) = (true, _clients.IsStopping);
-        _channels.Values.ToList().ForEach(channel => channel.Release());
+        _channels.Values.ToList().ForEach(channel => channel.Close());
         _channels.Clear();
         State.Close();
         _clients.Remove(this);

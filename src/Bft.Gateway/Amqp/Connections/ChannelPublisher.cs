@@ -13,7 +13,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     private BasicProperties? _properties;
     private FieldWriter? _body;
     private int _bodyBytes;
-    private long _heldBytes;
+    private long _partialBytes;
     private ulong _lastNumber;
 
     public bool Confirms { get; set; }
@@ -43,8 +43,8 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
     /// <summary>Drops the message that has partly arrived.</summary>
     public void Abandon()
     {
-        client.Input.PartialBytes -= _heldBytes;
-        (_method, _properties, _body, _heldBytes) = (null, null, null, 0);
+        client.Input.PartialBytes -= _partialBytes;
+        (_method, _properties, _body, _partialBytes) = (null, null, null, 0);
     }
 
     /// <summary>Publishes a checked message, or returns it if it is mandatory and no queue would take it.</summary>
@@ -95,7 +95,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
             ? (int)size
             : throw AmqpException.Precondition($"message size {size} is larger than configured max size {sizeMax}");
         _properties = BasicProperties.Parse(fields.Rest);
-        Hold(fields.Rest.Length);
+        CountPartial(fields.Rest.Length);
         return default;
     }
 
@@ -107,13 +107,13 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
             throw AmqpException.Malformed("a message's body is longer than its header says");
         }
 
-        Hold(part.Length);
+        CountPartial(part.Length);
         return part.Length == _bodyBytes ? part : (_body ??= new FieldWriter(part.Length)).Raw(part.Span).Written;
     }
 
-    private void Hold(int bytes)
+    private void CountPartial(int bytes)
     {
-        _heldBytes += bytes;
+        _partialBytes += bytes;
         client.Input.PartialBytes += bytes;
         long bodyBytes = Math.Max(client.Mapping.BodyBytesMax, Frame.BytesMax);
         long messageBytes = Math.Clamp(client.Mapping.UnsplitBytesMax, Frame.BytesMax, bodyBytes);
@@ -138,10 +138,10 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
         }
 
         Content sent = new(exchange, key, properties, body);
-        PublishMarks marks = Check(sent) | (isMandatory ? PublishMarks.Mandatory : PublishMarks.None)
-            | (Confirms || channel.Transaction is not null ? PublishMarks.Confirmed : PublishMarks.None);
+        PublishFlags flags = Check(sent) | (isMandatory ? PublishFlags.Mandatory : PublishFlags.None)
+            | (Confirms || channel.Transaction is not null ? PublishFlags.Confirmed : PublishFlags.None);
         OutgoingMessage message =
-            new(channel, client.Mapping.ToPublication(client.Feed.Topic, sent, marks), isMandatory ? sent : null);
+            new(channel, client.Mapping.ToPublication(client.Feed.Topic, sent, flags), isMandatory ? sent : null);
         if (Confirms && client.Tracker.IsAllConfirmed && !message.IsLarge)
         {
             message.Address = client.Mapping.AsDelivered(new Content(exchange, key, properties, default));
@@ -174,7 +174,7 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
         : channel.State.ReplyConsumer is { } consumer ? properties.With(Property.ReplyTo, WireText.ToBytes(consumer.Queue.Name))
         : throw AmqpException.Precondition("fast reply consumer does not exist");
 
-    private PublishMarks Check(Content sent)
+    private PublishFlags Check(Content sent)
     {
         (string? user, FieldTable headers) = (sent.Properties.Text(Property.UserId), sent.Properties.Headers);
         if (user is not null && user != client.Login && !client.User.IsImpersonator)
@@ -192,6 +192,6 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
             throw AmqpException.Precondition("invalid message: the headers CC and BCC must be arrays");
         }
 
-        return user is null ? PublishMarks.None : PublishMarks.UserChecked;
+        return user is null ? PublishFlags.None : PublishFlags.UserChecked;
     }
 }

@@ -145,7 +145,7 @@ internal sealed class PublishPackets(
     {
         Ack ack = new(publish.PacketIdentifier, (int)publish.QualityOfServiceLevel);
         DeliveryQueue queue = arrival.Session.Queue;
-        MessageHeader? header = queue.IsSaved && arrival.Mark is { } saved ? new(PacketMark.Header, saved.Encode(queue.Origin)) : null;
+        MessageHeader? header = queue.IsSaved && arrival.Tag is { } saved ? new(PacketTag.Header, saved.Encode(queue.Origin)) : null;
         if (messages.ToPublication(publish, client.User, arrival.Origin, header) is not { } publication)
         {
             return new(ack, null);
@@ -158,14 +158,14 @@ internal sealed class PublishPackets(
 
         Task prepared = Prepare(publication);
         prepared = arrival.Wills.IsCompleted ? prepared : Task.WhenAll(prepared, arrival.Wills);
-        if (arrival.Mark is not { } mark)
+        if (arrival.Tag is not { } tag)
         {
             return new(ack, publication) { Prepared = prepared };
         }
 
         TaskCompletionSource<Task> outcome = new();
         Task certified = outcome.Task.Unwrap();
-        broker.AddUnreleased(arrival.Session, mark, certified);
+        broker.AddUnreleased(arrival.Session, tag, certified);
         return new(ack with { Session = arrival.Session }, publication) { Prepared = prepared, Original = certified, Outcome = outcome };
     }
 

@@ -13,11 +13,11 @@ namespace Bft.Gateway;
 /// <param name="Wills">The wait for the wills that must come first.</param>
 internal readonly record struct Arrival(MqttSession Session, int Unreleased, Task? Original, Task Wills)
 {
-    /// <summary>The mark for No Local.</summary>
+    /// <summary>The tag for No Local.</summary>
     public byte[]? Origin { get; init; }
 
     /// <summary>Is set for a new message at QoS 2.</summary>
-    public PacketMark? Mark { get; init; }
+    public PacketTag? Tag { get; init; }
 }
 
 /// <summary>
@@ -274,21 +274,21 @@ internal sealed class Broker(
             return new Arrival(session, session.Unreleased.Count, original, wills.DueFor(name))
             {
                 Origin = client.IsBridge || session.NoLocalFilters > 0 ? session.Queue.Origin : null,
-                Mark = qos == 2 && original is null ? session.Unreleased.NextMark(packetId) : null,
+                Tag = qos == 2 && original is null ? session.Unreleased.NextTag(packetId) : null,
             };
         }
     }
 
     /// <summary>Notes a new message at QoS 2.</summary>
-    public void AddUnreleased(MqttSession session, PacketMark mark, Task certified)
+    public void AddUnreleased(MqttSession session, PacketTag tag, Task certified)
     {
         using (stateLock.Enter())
         {
-            session.Unreleased.Add(mark, certified);
+            session.Unreleased.Add(tag, certified);
         }
     }
 
-    /// <summary>Saves the identifier soon, because the next run finds no mark in a topic that the key may not read.</summary>
+    /// <summary>Saves the identifier soon, because the next run finds no tag in a topic that the key may not read.</summary>
     public void OnCertified(MqttSession session)
     {
         using (stateLock.Enter())
@@ -374,11 +374,11 @@ internal sealed class Broker(
     }
 
     /// <summary>G10: takes a packet identifier back from its message. The caller must hold the state's lock.</summary>
-    public void ReadMark(Entry entry)
+    public void ReadTag(Entry entry)
     {
-        if (PacketMark.TryParse(entry.Header(PacketMark.Header).Span, out ReadOnlySpan<byte> origin) is { } mark
+        if (PacketTag.TryParse(entry.Header(PacketTag.Header).Span, out ReadOnlySpan<byte> origin) is { } tag
             && _durable.TryGetValue(KeyOf(origin), out MqttSession? session) && cluster.IsOwn(entry.Publisher)
-            && session.Unreleased.OnRead(mark))
+            && session.Unreleased.OnRead(tag))
         {
             session.OnChanged();
         }

@@ -17,17 +17,17 @@ internal sealed class DeliveryQueue(
     /// <summary>One call looks at this many messages at most, because it holds the lock.</summary>
     private const int StepsPerCall = 1000;
 
-    /// <summary>Each backlog that is being read may want a call at the witnesses, so the others wait for their turn.</summary>
-    private const int BacklogsAtOnce = 4;
-    private const int StepsPerTurn = 100_000;
+    /// <summary>Each range that is being read may want a call at the witnesses, so the others wait for their turn.</summary>
+    private const int RangesAtOnce = 4;
+    private const int StepsPerRound = 100_000;
 
     private readonly Queue<Outgoing> _waiting = new(); // bound: Allowance
     private PriorityQueue<Outgoing, long>? _returned; // bound: what was in flight
-    private OrderedDictionary<Topic, Backlog>? _backlogs; // bound: QueueMemory.Positions
+    private OrderedDictionary<Topic, UnreadRange>? _ranges; // bound: QueueMemory.Positions
     private OrderedDictionary<string, RetainedRun>? _retained; // bound: the filters
     private long _bytes;
     private DateTimeOffset? _sweepAt;
-    private int _turn;
+    private int _nextRange;
 
     /// <summary>Its messages and positions count themselves here.</summary>
     public QueueMemory Memory => memory;
@@ -58,7 +58,7 @@ internal sealed class DeliveryQueue(
     /// <summary>Whether messages are lost. The queue then takes no more, and its session ends when it is empty.</summary>
     public bool HasGap { get; private set; }
 
-    public bool IsEmpty => _waiting.Count == 0 && !HasReturned && !(_backlogs?.Count > 0);
+    public bool IsEmpty => _waiting.Count == 0 && !HasReturned && !(_ranges?.Count > 0);
 
     public bool HasReturned => _returned?.Count > 0;
 
@@ -66,24 +66,24 @@ internal sealed class DeliveryQueue(
 
     /// <summary>The topics of all that it holds.</summary>
     public IEnumerable<Topic> Topics =>
-        Held.Select(outgoing => outgoing.Entry.Topic).Concat(Backlogs.Select(backlog => backlog.Topic));
+        Queued.Select(outgoing => outgoing.Entry.Topic).Concat(Ranges.Select(range => range.Topic));
 
-    public Backlog[] Backlogs => _backlogs is null ? [] : [.. _backlogs.Values];
+    public UnreadRange[] Ranges => _ranges is null ? [] : [.. _ranges.Values];
 
-    /// <summary>A retained message is the newest of its name, so it must not overtake older ones in a backlog.</summary>
+    /// <summary>A retained message is the newest of its name, so it must not overtake older ones in an unread range.</summary>
     private bool IsRetainedDue => _retained?.Count > 0 && _retained.GetAt(0).Value.IsDue;
 
     /// <summary>A saved message that this host cannot decrypt keeps its place for a host that can.</summary>
-    private bool IsHeldUp => HasReturned && _returned!.Peek().Entry is { IsUndecryptable: true, IsPurged: false };
+    private bool IsBlocked => HasReturned && _returned!.Peek().Entry is { IsUndecryptable: true, IsPurged: false };
 
-    private IEnumerable<Outgoing> Held => _waiting.Concat(_returned?.UnorderedItems.Select(item => item.Element) ?? []);
+    private IEnumerable<Outgoing> Queued => _waiting.Concat(_returned?.UnorderedItems.Select(item => item.Element) ?? []);
 
     public long NextNumber() => numbers.Next();
 
     /// <summary>Tells whether a new message of a topic belongs here now.</summary>
-    public bool Takes(Topic topic) => !HasGap && _backlogs?.ContainsKey(topic) != true && MayHold(topic);
+    public bool Takes(Topic topic) => !HasGap && _ranges?.ContainsKey(topic) != true && MayRead(topic);
 
-    public bool MayHold(Topic topic) => User.Covers(Read, topic.Name);
+    public bool MayRead(Topic topic) => User.Covers(Read, topic.Name);
 
     public void Offer(TopicFeed feed, Outgoing outgoing)
     {
@@ -114,7 +114,7 @@ internal sealed class DeliveryQueue(
     /// <summary>G11: takes a message that an earlier run could not pass on. Without room, it waits for the next run.</summary>
     public void OfferAgain(Entry entry)
     {
-        if (!MayHold(entry.Topic) || router.Select(this, entry, backlog: null) is not { } outgoing)
+        if (!MayRead(entry.Topic) || router.Select(this, entry, range: null) is not { } outgoing)
         {
             return;
         }
@@ -130,8 +130,8 @@ internal sealed class DeliveryQueue(
         }
     }
 
-    public Backlog FallBehind(TopicFeed feed, Cursor position) =>
-        (_backlogs ??= [])[feed.Topic] = new Backlog(this, feed, position);
+    public UnreadRange FallBehind(TopicFeed feed, Cursor position) =>
+        (_ranges ??= [])[feed.Topic] = new UnreadRange(this, feed, position);
 
     /// <summary>Takes a message back that was not acknowledged, or that was saved. It comes before all that waits.</summary>
     public void Return(Outgoing outgoing)
@@ -143,36 +143,36 @@ internal sealed class DeliveryQueue(
 
     public void OnFilterAdded(Filter filter)
     {
-        foreach (Backlog backlog in Backlogs.Where(backlog => router.Spans(filter, backlog.Topic)))
+        foreach (UnreadRange range in Ranges.Where(range => router.Spans(filter, range.Topic)))
         {
-            backlog.Begin(filter.Text);
+            range.Begin(filter.Text);
         }
     }
 
     public void OnFilterReplaced(Filter old)
     {
-        foreach (Backlog backlog in Backlogs.Where(backlog => router.Spans(old, backlog.Topic)))
+        foreach (UnreadRange range in Ranges.Where(range => router.Spans(old, range.Topic)))
         {
-            backlog.Replace(old);
+            range.Replace(old);
         }
     }
 
     public void OnFilterRemoved(string filter)
     {
         EndRetained(filter);
-        Array.ForEach(Backlogs, backlog => backlog.End(filter));
+        Array.ForEach(Ranges, range => range.End(filter));
     }
 
     /// <summary>Adds the retained messages that match a filter. Those that have no room now follow later.</summary>
     public void SendRetained(Filter filter) => SendRetained(new RetainedRun(
-        this, retained, filter, [.. Backlogs.Where(backlog => router.Spans(filter, backlog.Topic)).Select(backlog => (backlog, backlog.Head))]));
+        this, retained, filter, [.. Ranges.Where(range => router.Spans(filter, range.Topic)).Select(range => (range, range.Head))]));
 
     public void SendRetained(RetainedRun run)
     {
         EndRetained(run.Filter.Text);
         (_retained ??= new(StringComparer.Ordinal))[run.Filter.Text] = run;
         run.OnChanged();
-        for (int steps = 0; IsRetainedDue && _bytes < Allowance && steps < StepsPerTurn; steps++)
+        for (int steps = 0; IsRetainedDue && _bytes < Allowance && steps < StepsPerRound; steps++)
         {
             StepRetained();
         }
@@ -207,7 +207,7 @@ internal sealed class DeliveryQueue(
     /// </summary>
     public void OnPurged(Cursor kept, ulong? counter, IEnumerable<Outgoing> inFlight)
     {
-        foreach (Outgoing purged in Held.Concat(inFlight)
+        foreach (Outgoing purged in Queued.Concat(inFlight)
             .Where(one => one.Entry.Counter <= counter && one.Entry.Topic == kept.Topic))
         {
             purged.OnPurged();
@@ -216,13 +216,13 @@ internal sealed class DeliveryQueue(
 
         FreeExpired();
         _retained?.Values.ToList().ForEach(run => run.OnPurged(kept));
-        if (_backlogs?.GetValueOrDefault(kept.Topic) is { } backlog)
+        if (_ranges?.GetValueOrDefault(kept.Topic) is { } range)
         {
-            backlog.OnPurged(kept);
+            range.OnPurged(kept);
             if (kept.Positions.Count == 0)
             {
-                _backlogs.Remove(kept.Topic);
-                backlog.Remove();
+                _ranges.Remove(kept.Topic);
+                range.Remove();
             }
         }
     }
@@ -232,17 +232,17 @@ internal sealed class DeliveryQueue(
         IsOnline = isOnline;
         if (!isOnline)
         {
-            Array.ForEach(Backlogs, backlog => backlog.Reader.Stop());
+            Array.ForEach(Ranges, range => range.Reader.Stop());
             _waiting.TrimExcess();
         }
     }
 
-    /// <summary>Returns the next message, which the caller must release or return.</summary>
+    /// <summary>Returns the next message, which the caller must finish or return.</summary>
     public Outgoing? TryTake()
     {
         Refill();
         Outgoing? next = null;
-        while (!IsHeldUp && (_returned?.TryDequeue(out next, out _) == true || _waiting.TryDequeue(out next)))
+        while (!IsBlocked && (_returned?.TryDequeue(out next, out _) == true || _waiting.TryDequeue(out next)))
         {
             _bytes -= next!.Entry.Bytes;
             if (IsKept(next))
@@ -250,7 +250,7 @@ internal sealed class DeliveryQueue(
                 return next;
             }
 
-            wake(); // There is room now for what a backlog has.
+            wake(); // There is room now for what an unread range has.
         }
 
         return null;
@@ -270,26 +270,26 @@ internal sealed class DeliveryQueue(
     /// <summary>Takes the messages and positions of a shared group that has ended. The caller clears that queue.</summary>
     public void TakeOver(DeliveryQueue old)
     {
-        foreach (Topic barred in old.Topics.Distinct().Where(topic => !MayHold(topic)))
+        foreach (Topic barred in old.Topics.Distinct().Where(topic => !MayRead(topic)))
         {
             monitoring.OnDropped(barred, "it waited for a shared subscription that may no longer read the topic.");
         }
 
-        ILookup<bool, Outgoing> allowed = old.Held.ToLookup(outgoing => MayHold(outgoing.Entry.Topic));
+        ILookup<bool, Outgoing> allowed = old.Queued.ToLookup(outgoing => MayRead(outgoing.Entry.Topic));
         old._waiting.Clear();
         old._returned = null;
-        allowed[false].ToList().ForEach(outgoing => outgoing.Release());
+        allowed[false].ToList().ForEach(outgoing => outgoing.OnDone());
         foreach (Outgoing outgoing in allowed[true])
         {
             outgoing.MoveTo(this);
             Return(outgoing);
         }
 
-        foreach (Backlog backlog in old.Backlogs.Where(backlog => MayHold(backlog.Topic)))
+        foreach (UnreadRange range in old.Ranges.Where(range => MayRead(range.Topic)))
         {
-            Backlog? own = _backlogs?.GetValueOrDefault(backlog.Topic);
+            UnreadRange? own = _ranges?.GetValueOrDefault(range.Topic);
             own?.Remove();
-            FallBehind(backlog.Feed, backlog.Reader.Position.Lowest((own ?? backlog).Reader.Position));
+            FallBehind(range.Feed, range.Reader.Position.Lowest((own ?? range).Reader.Position));
             wake();
         }
 
@@ -303,15 +303,15 @@ internal sealed class DeliveryQueue(
     /// <summary>Gives up all that it holds, in memory and in the state.</summary>
     public void Clear()
     {
-        Array.ForEach(Backlogs, backlog => backlog.Remove());
+        Array.ForEach(Ranges, range => range.Remove());
         Array.ForEach([.. _retained?.Keys ?? Enumerable.Empty<string>()], EndRetained);
-        foreach (Outgoing outgoing in Held)
+        foreach (Outgoing outgoing in Queued)
         {
-            outgoing.Release();
+            outgoing.OnDone();
         }
 
         _waiting.Clear();
-        (_backlogs, _returned, _bytes) = (null, null, 0);
+        (_ranges, _returned, _bytes) = (null, null, 0);
         undelivered.OnEnded(key);
         if (IsSaved && HasGap)
         {
@@ -321,7 +321,7 @@ internal sealed class DeliveryQueue(
 
     private void Add(Outgoing outgoing)
     {
-        outgoing.Hold();
+        outgoing.OnQueued();
         Enqueue(outgoing);
     }
 
@@ -341,7 +341,7 @@ internal sealed class DeliveryQueue(
     }
 
     /// <summary>
-    /// Releases a message that is purged, or has expired before it was first sent, and returns true for any other.
+    /// Gives up a message that is purged, or has expired before it was first sent, and returns true for any other.
     /// </summary>
     private bool IsKept(Outgoing outgoing)
     {
@@ -356,11 +356,11 @@ internal sealed class DeliveryQueue(
             monitoring.OnExpired(name, key);
         }
 
-        outgoing.Release();
+        outgoing.OnDone();
         return false;
     }
 
-    /// <summary>Adds one message from the retained ones or from a backlog, if there is room.</summary>
+    /// <summary>Adds one message from the retained ones or from an unread range, if there is room.</summary>
     private void Refill()
     {
         int before = _waiting.Count;
@@ -376,9 +376,9 @@ internal sealed class DeliveryQueue(
             {
                 StepRetained();
             }
-            else if (_backlogs is not null && idle < Math.Min(_backlogs.Count, BacklogsAtOnce))
+            else if (_ranges is not null && idle < Math.Min(_ranges.Count, RangesAtOnce))
             {
-                idle = Step(_backlogs.GetAt(_turn = (_turn + 1) % Math.Min(_backlogs.Count, BacklogsAtOnce)).Value) ? 0 : idle + 1;
+                idle = Step(_ranges.GetAt(_nextRange = (_nextRange + 1) % Math.Min(_ranges.Count, RangesAtOnce)).Value) ? 0 : idle + 1;
             }
             else
             {
@@ -387,15 +387,15 @@ internal sealed class DeliveryQueue(
         }
     }
 
-    /// <summary>Returns false if the backlog has nothing for now.</summary>
-    private bool Step(Backlog backlog)
+    /// <summary>Returns false if the range has nothing for now.</summary>
+    private bool Step(UnreadRange range)
     {
-        Entry? entry = backlog.Reader.TryRead();
-        if (backlog.HasGap || (entry is null && backlog.Reader.IsAtHead))
+        Entry? entry = range.Reader.TryRead();
+        if (range.HasGap || (entry is null && range.Reader.IsAtHead))
         {
-            _backlogs!.Remove(backlog.Topic);
-            backlog.Remove();
-            if (backlog.HasGap)
+            _ranges!.Remove(range.Topic);
+            range.Remove();
+            if (range.HasGap)
             {
                 OnGap();
             }
@@ -408,19 +408,19 @@ internal sealed class DeliveryQueue(
             return false;
         }
 
-        backlog.OnChanged();
-        if (router.Select(this, entry, backlog) is { } outgoing)
+        range.OnChanged();
+        if (router.Select(this, entry, range) is { } outgoing)
         {
             AddRetainedBefore(entry);
             Add(outgoing);
         }
 
-        if (_backlogs!.Count > BacklogsAtOnce && ++backlog.Steps >= StepsPerTurn)
+        if (_ranges!.Count > RangesAtOnce && ++range.Steps >= StepsPerRound)
         {
-            backlog.Steps = 0;
-            backlog.Reader.Stop();
-            _backlogs.Remove(backlog.Topic);
-            _backlogs.Add(backlog.Topic, backlog);
+            range.Steps = 0;
+            range.Reader.Stop();
+            _ranges.Remove(range.Topic);
+            _ranges.Add(range.Topic, range);
         }
 
         return true;

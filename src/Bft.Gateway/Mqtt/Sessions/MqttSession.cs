@@ -102,7 +102,7 @@ internal sealed class MqttSession : ISaved
             // They would keep a session alive that must end, because it has a gap.
             foreach (Outgoing own in _oversized.Where(one => one.Queue == Queue))
             {
-                own.Release();
+                own.OnDone();
             }
 
             _oversized.RemoveAll(one => one.Queue == Queue);
@@ -149,9 +149,9 @@ internal sealed class MqttSession : ISaved
     public Outgoing? TryTake()
     {
         // Repeats go first, so that no new message takes one of their identifiers. Own and shared messages take turns.
-        bool isOwnTurn = Queue.HasReturned || _wasShared;
+        bool prefersOwn = Queue.HasReturned || _wasShared;
         Outgoing? next = _inFlight.Count >= _window ? null
-            : (isOwnTurn || _assigned.Count == 0) && HasRoom && Queue.TryTake() is { } own ? own
+            : (prefersOwn || _assigned.Count == 0) && HasRoom && Queue.TryTake() is { } own ? own
             : _assigned.TryDequeue(out Outgoing? shared) ? shared
             : null;
         if (next is null)
@@ -163,7 +163,7 @@ internal sealed class MqttSession : ISaved
         _bytesInFlight += _wasShared ? 0 : next.Entry.Bytes;
         if (next.Qos == 0)
         {
-            Release(next);
+            Finish(next);
             return next;
         }
 
@@ -187,7 +187,7 @@ internal sealed class MqttSession : ISaved
 
         if (sent is not null)
         {
-            Release(sent);
+            Finish(sent);
         }
 
         _ = isComplete || _inFlight.TryAdd(packetId, null);
@@ -220,9 +220,9 @@ internal sealed class MqttSession : ISaved
         Kind, ClientId,
         new Saved(User.Name, User.Read, ExpirySeconds, OfflineSince, Queue.Origin, Unreleased.Certified) { Released = Unreleased.Released });
 
-    private void Release(Outgoing sent)
+    private void Finish(Outgoing sent)
     {
-        sent.Release();
+        sent.OnDone();
         (_shared, _bytesInFlight) = (_shared - (sent.Queue.IsShared ? 1 : 0), _bytesInFlight - sent.Entry.Bytes);
     }
 

@@ -46,7 +46,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
             Number = number,
             _isSaved = true,
         };
-        entry.SavedHolders++;
+        entry.SavedDeliveries++;
         outgoing.Count(1);
         return outgoing;
     }
@@ -60,7 +60,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     }
 
     /// <summary>Is called when it enters its queue.</summary>
-    public void Hold()
+    public void OnQueued()
     {
         Number = Queue.NextNumber();
         Count(1);
@@ -83,7 +83,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
     }
 
     /// <summary>Is called once, when it is acknowledged or given up.</summary>
-    public void Release()
+    public void OnDone()
     {
         Count(-1);
         Unsave();
@@ -107,7 +107,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
         {
             _isSaved = false;
             State.Delete(Kind, KeyOf(Number));
-            if (--entry.SavedHolders == 0)
+            if (--entry.SavedDeliveries == 0)
             {
                 State.Delete(MessageKind, KeyOf(entry.SavedAs));
             }
@@ -116,7 +116,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
 
     public void Save()
     {
-        if (!_isSaved && entry.SavedHolders++ == 0)
+        if (!_isSaved && entry.SavedDeliveries++ == 0)
         {
             Message message = entry.SavedMessage;
             State.Put(MessageKind, KeyOf(entry.SavedAs = Queue.NextNumber()), new SavedMessage(
@@ -133,7 +133,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
 
     private void Count(int change)
     {
-        bool isOnly = (entry.Holders += change) == Math.Max(change, 0);
+        bool isOnly = (entry.Deliveries += change) == Math.Max(change, 0);
         Queue.Memory.QueuedBytes += change * (Overhead + (isOnly ? entry.Bytes : 0));
     }
 

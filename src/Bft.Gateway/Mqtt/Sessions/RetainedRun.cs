@@ -3,12 +3,12 @@ using Bft.Protocol.Receiving;
 namespace Bft.Gateway;
 
 /// <summary>The retained messages that a new filter has still to get. Callers must hold the state's lock.</summary>
-/// <remarks>Each one comes after the older messages of its name that wait in a backlog, and before the newer ones.</remarks>
+/// <remarks>Each one comes after the older messages of its name that wait in an unread range, and before the newer ones.</remarks>
 /// <param name="queue">The session's queue.</param>
 /// <param name="store">Has the messages.</param>
 /// <param name="filter">The new filter.</param>
-/// <param name="older">The queue's backlogs, each with the end that its topic had when the filter was added.</param>
-internal sealed class RetainedRun(DeliveryQueue queue, RetainedStore store, Filter filter, (Backlog Backlog, Cursor End)[] older)
+/// <param name="older">The queue's ranges, each with the end that its topic had when the filter was added.</param>
+internal sealed class RetainedRun(DeliveryQueue queue, RetainedStore store, Filter filter, (UnreadRange UnreadRange, Cursor End)[] older)
     : ISaved
 {
     public static readonly ValueKind<Saved> Kind = new("retained-due", MqttStateJson.Default.SavedRetainedRun);
@@ -22,14 +22,14 @@ internal sealed class RetainedRun(DeliveryQueue queue, RetainedStore store, Filt
 
     public Filter Filter => filter;
 
-    public bool IsDue => Array.TrueForAll(older, one => one.Backlog.IsRemoved || one.Backlog.Reader.Position.Covers(one.End));
+    public bool IsDue => Array.TrueForAll(older, one => one.UnreadRange.IsRemoved || one.UnreadRange.Reader.Position.Covers(one.End));
 
     private string Key => $"{queue.Key}\0{filter.Text}";
 
     public static RetainedRun Restore(DeliveryQueue queue, RetainedStore store, Filter filter, Saved saved)
     {
         RetainedRun run = new(queue, store, filter, [.. saved.Ends.Select(Cursors.Parse).Join(
-            queue.Backlogs, end => end.Topic, backlog => backlog.Topic, (end, backlog) => (backlog, end))]);
+            queue.Ranges, end => end.Topic, range => range.Topic, (end, range) => (range, end))]);
         run._takenEarly.UnionWith(saved.TakenEarly);
         run._last = saved.Last;
         return run;
@@ -51,7 +51,7 @@ internal sealed class RetainedRun(DeliveryQueue queue, RetainedStore store, Filt
         return true;
     }
 
-    /// <summary>Returns the retained message that must come before a message of a backlog, which matches the filter.</summary>
+    /// <summary>Returns the retained message that must come before a message of an unread range, which matches the filter.</summary>
     public Outgoing? TakeBefore(Entry entry)
     {
         bool isOlder = Array.Exists(older, one => one.End.Topic == entry.Topic && one.End.Covers(entry.Position.Stream, entry.After));

@@ -63,10 +63,10 @@ internal sealed class Router(NameMap names, UndeliveredMessages undelivered, Bft
     }
 
     /// <summary>Returns what a queue gets of a message that is read again, if anything.</summary>
-    public Outgoing? Select(DeliveryQueue queue, Entry entry, Backlog? backlog)
+    public Outgoing? Select(DeliveryQueue queue, Entry entry, UnreadRange? range)
     {
         Match(entry);
-        return Choose(queue, entry, backlog);
+        return Choose(queue, entry, range);
     }
 
     /// <summary>Returns the filters of a queue that match a message.</summary>
@@ -88,7 +88,7 @@ internal sealed class Router(NameMap names, UndeliveredMessages undelivered, Bft
     }
 
     /// <summary>Filters that overlap give one message, with the highest QoS and all identifiers.</summary>
-    private Outgoing? Choose(DeliveryQueue queue, Entry entry, Backlog? backlog)
+    private Outgoing? Choose(DeliveryQueue queue, Entry entry, UnreadRange? range)
     {
         // Only users who may read all dead letters can join a shared group that gets any.
         if (!queue.IsShared && entry.IsWithheldFrom(queue.Read))
@@ -99,7 +99,7 @@ internal sealed class Router(NameMap names, UndeliveredMessages undelivered, Bft
         Outgoing? outgoing = null;
         foreach (Dictionary<DeliveryQueue, Filter> queues in _matched)
         {
-            if (queues.TryGetValue(queue, out Filter? present) && (backlog is null ? present : backlog.FilterAt(present, entry)) is { } filter
+            if (queues.TryGetValue(queue, out Filter? present) && (range is null ? present : range.FilterAt(present, entry)) is { } filter
                 && !(filter.NoLocal && IsOwn(queue, entry)))
             {
                 (outgoing ??= new Outgoing(queue, entry)).Apply(filter);

@@ -90,7 +90,7 @@ internal sealed class SavedSessions(
 
             queue.Return(Outgoing.Restore(queue, entry, number, saved));
         });
-        foreach ((string key, _) in messages.Values.Where(message => message.Entry.SavedHolders == 0))
+        foreach ((string key, _) in messages.Values.Where(message => message.Entry.SavedDeliveries == 0))
         {
             state.Delete(Outgoing.MessageKind, key);
         }
@@ -99,16 +99,16 @@ internal sealed class SavedSessions(
     private void LoadPositions()
     {
         state.Load(DeliveryQueue.GapKind, (key, _) => QueueOf(key, DeliveryQueue.GapKind, key)?.OnGap());
-        state.Load(Backlog.Kind, (key, saved) =>
+        state.Load(UnreadRange.Kind, (key, saved) =>
         {
-            state.Delete(Backlog.Kind, key); // A backlog that goes on saves itself again.
-            Backlog? backlog = _queues.GetValueOrDefault(saved.Queue) is { } queue ? FallBehind(queue, Cursors.Parse(saved.Cursor)) : null;
+            state.Delete(UnreadRange.Kind, key); // An unread range that goes on saves itself again.
+            UnreadRange? range = _queues.GetValueOrDefault(saved.Queue) is { } queue ? FallBehind(queue, Cursors.Parse(saved.Cursor)) : null;
             foreach ((string filter, byte[] start) in saved.Starts)
             {
-                backlog?.Begin(filter, Cursors.Parse(start));
+                range?.Begin(filter, Cursors.Parse(start));
             }
 
-            Array.ForEach(saved.Replaced ?? [], one => backlog?.Replace(one.Old, Cursors.Parse(one.Until)));
+            Array.ForEach(saved.Replaced ?? [], one => range?.Replace(one.Old, Cursors.Parse(one.Until)));
         });
         state.Load(RetainedRun.Kind, (key, saved) =>
         {
@@ -121,7 +121,7 @@ internal sealed class SavedSessions(
         });
     }
 
-    private Backlog? FallBehind(DeliveryQueue queue, Cursor position)
+    private UnreadRange? FallBehind(DeliveryQueue queue, Cursor position)
     {
         if (feeds.Find(position.Topic) is { } feed)
         {

@@ -33,8 +33,8 @@ internal sealed class SharedGroup
 
     public void Leave(MqttSession member)
     {
-        _members.Remove(member, out LinkedListNode<MqttSession>? turn);
-        turn!.List?.Remove(turn);
+        _members.Remove(member, out LinkedListNode<MqttSession>? place);
+        place!.List?.Remove(place);
         CountOnline(member.Client is null ? 0 : -1);
     }
 
@@ -43,7 +43,7 @@ internal sealed class SharedGroup
         Queue.SetOnline((_online += change) > 0);
         if (change > 0)
         {
-            // The backlogs stop when the last member goes. One that returns may still have its turn, and then offers nothing.
+            // The ranges stop when the last member goes. One that returns may still have its turn, and then offers nothing.
             Queue.Wake();
         }
     }
@@ -51,16 +51,16 @@ internal sealed class SharedGroup
     /// <summary>Gives a member that may have room again its turn, and hands out what there is.</summary>
     public void Offer(MqttSession member)
     {
-        if (_members[member] is { List: null } turn && member.HasRoomForShared)
+        if (_members[member] is { List: null } place && member.HasRoomForShared)
         {
-            _ready.AddLast(turn);
+            _ready.AddLast(place);
             Distribute();
         }
     }
 
     public void Distribute()
     {
-        while (_ready.First is { Value: var member } turn)
+        while (_ready.First is { Value: var member } place)
         {
             bool hasRoom = member.HasRoomForShared;
             if ((hasRoom ? Queue.TryTake() : null) is { } next)
@@ -75,7 +75,7 @@ internal sealed class SharedGroup
             _ready.RemoveFirst();
             if (member.HasRoomForShared)
             {
-                _ready.AddLast(turn);
+                _ready.AddLast(place);
             }
         }
     }

@@ -213,7 +213,7 @@ internal sealed class Subscriptions(
             group.Leave(session);
             foreach (Outgoing sent in session.Unacknowledged.Where(sent => sent.Queue == group.Queue))
             {
-                sent.MoveTo(heir?.MayHold(sent.Entry.Topic) == true ? heir : group.Queue);
+                sent.MoveTo(heir?.MayRead(sent.Entry.Topic) == true ? heir : group.Queue);
             }
 
             if (group.Members.Count == 0)

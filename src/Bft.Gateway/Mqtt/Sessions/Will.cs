@@ -18,7 +18,7 @@ internal sealed record Will(
 
     /// <summary>Names it in its message, so that the next run does not publish it again.</summary>
     [JsonIgnore]
-    public string Mark => FormattableString.Invariant($"{Since.UtcTicks:x}-{Number:x}");
+    public string Tag => FormattableString.Invariant($"{Since.UtcTicks:x}-{Number:x}");
 
     /// <summary>When it is published, or null while its connection lasts.</summary>
     public DateTimeOffset? DueAt { get; init; }
@@ -56,5 +56,5 @@ internal sealed record Will(
         },
         user,
         Origin,
-        new MessageHeader(Header, Encoding.ASCII.GetBytes(Mark)));
+        new MessageHeader(Header, Encoding.ASCII.GetBytes(Tag)));
 }

@@ -9,18 +9,18 @@ internal sealed class WillPublisher(
     Access access, BftClient client, IFencing fencing, StateLock stateLock, RunLifetime lifetime, Monitoring monitoring,
     TimeProvider time)
 {
-    /// <summary>The marks of the last run's wills that no feed has read. The state's lock guards it.</summary>
+    /// <summary>The tags of the last run's wills that no feed has read. The state's lock guards it.</summary>
     private readonly HashSet<string> _unread = new(StringComparer.Ordinal); // bound: the saved wills
 
-    public void OnLeftOver(Will will) => _unread.Add(will.Mark);
+    public void OnLeftOver(Will will) => _unread.Add(will.Tag);
 
-    public void Forget(Will will) => _unread.Remove(will.Mark);
+    public void Forget(Will will) => _unread.Remove(will.Tag);
 
     public void OnRead(Entry entry)
     {
-        if (_unread.Count > 0 && entry.FindHeader(Will.Header) is { } mark && client.IsOwn(entry.Publisher))
+        if (_unread.Count > 0 && entry.FindHeader(Will.Header) is { } tag && client.IsOwn(entry.Publisher))
         {
-            _unread.Remove(Encoding.ASCII.GetString(mark.Span));
+            _unread.Remove(Encoding.ASCII.GetString(tag.Span));
         }
     }
 
@@ -79,7 +79,7 @@ internal sealed class WillPublisher(
         await Task.WhenAll(topics.Select(name => earlier.WhenReadAsync(new(name)))).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         using (stateLock.Enter())
         {
-            return !_unread.Contains(will.Mark) || (will.IsRetained && retained.Find(will.Name) is { } status
+            return !_unread.Contains(will.Tag) || (will.IsRetained && retained.Find(will.Name) is { } status
                 && !client.IsOwn(status.Publisher) && status.Envelope.Time > will.Since);
         }
     }

@@ -11,14 +11,14 @@ internal readonly record struct PacketNumber(RunId Run, long Serial)
 }
 
 /// <summary>G10: the header that saves a packet identifier with its message. docs/design/wire.md has the format.</summary>
-internal readonly record struct PacketMark(ushort Id, PacketNumber Number)
+internal readonly record struct PacketTag(ushort Id, PacketNumber Number)
 {
     public const string Header = "mqtt-packet";
 
     private const int Bytes = 26;
 
-    /// <summary>Returns null if the header is no mark.</summary>
-    public static PacketMark? TryParse(ReadOnlySpan<byte> header, out ReadOnlySpan<byte> origin)
+    /// <summary>Returns null if the header is no tag.</summary>
+    public static PacketTag? TryParse(ReadOnlySpan<byte> header, out ReadOnlySpan<byte> origin)
     {
         origin = header[Math.Min(Bytes, header.Length)..];
         if (origin.IsEmpty)

@@ -4,16 +4,16 @@ using Bft.Protocol.Receiving;
 namespace Bft.Gateway;
 
 /// <summary>The part of a topic that a queue had no room for, and reads later. Callers must hold the state's lock.</summary>
-internal sealed class Backlog : ISaved
+internal sealed class UnreadRange : ISaved
 {
-    public static readonly ValueKind<Saved> Kind = new("backlog", MqttStateJson.Default.SavedBacklog);
+    public static readonly ValueKind<Saved> Kind = new("backlog", MqttStateJson.Default.SavedUnreadRange);
 
     private readonly DeliveryQueue _queue;
     private readonly TopicFeed _feed;
     private readonly Dictionary<string, Cursor> _starts = new(StringComparer.Ordinal); // bound: QueueMemory.Positions
     private readonly Dictionary<string, (Filter Old, Cursor Until)> _replaced = new(StringComparer.Ordinal); // bound: the same
 
-    public Backlog(DeliveryQueue queue, TopicFeed feed, Cursor position)
+    public UnreadRange(DeliveryQueue queue, TopicFeed feed, Cursor position)
     {
         (_queue, _feed) = (queue, feed);
         Reader = new FeedReader(feed, position, queue.Wake, _ => HasGap = true);
