@@ -286,7 +286,7 @@ public sealed class DirectoryRulesTests
         {
             Change(edit => edit.SetTopic(entry));
             holds.OnChanged(Cluster);
-            Assert.Equal(kept, holds.RetentionOf(Cluster, ledger)!.RetainBytes);
+            Assert.Equal(kept, holds.RetentionOf(Cluster.RulesOf(ledger))!.RetainBytes);
         }
     }
 
@@ -395,10 +395,10 @@ public sealed class DirectoryRulesTests
         Raw(Second, 2, new OwnerAcceptance("globex@acme", IsAccepted: false));
 
         RemoveSecondAdmin();
-        Assert.False(Cluster.OrdersFor(orderer, "globex"));
+        Assert.False(Cluster.Rules.OrdersFor(orderer, "globex"));
 
         Change(edit => edit.AcceptOrdersOf("globex"));
-        Assert.True(Cluster.OrdersFor(orderer, "globex"));
+        Assert.True(Cluster.Rules.OrdersFor(orderer, "globex"));
     }
 
     [Fact]
@@ -407,11 +407,11 @@ public sealed class DirectoryRulesTests
         Topic topic = new("acme/a");
         _yaml = _yaml.Replace("\nclients:\n", $"\nclients:\n  - name: other\n    key: \"{Keys[8].PublicKey}\"\n", StringComparison.Ordinal);
         Restore();
-        Assert.Null(Cluster.WaitedFor(Listed));
+        Assert.Null(Cluster.Rules.WaitedFor(Listed));
 
         _yaml = string.Join('\n', _yaml.Split('\n').Where(line => !line.Contains("\"globex\"", StringComparison.Ordinal)));
 
-        Assert.Equal("acme", Cluster.WaitedFor(Listed));
+        Assert.Equal("acme", Cluster.Rules.WaitedFor(Listed));
         Assert.False(Cluster.MayRead(topic, Listed) || Cluster.MayPublish(topic, Listed));
         Assert.Contains("`bft directory confirm`", Cluster.HowToAllow(topic, Listed, toRead: true), StringComparison.Ordinal);
 

@@ -48,7 +48,7 @@ public sealed class GroupSubjectsTests
 
         Assert.Equal([EntryKind.Subjects, EntryKind.Consumers], edit.Pack(edit.ToRecords()).Select(change => change.Single().Entry.Id.Kind));
         Assert.Equal(["group/audit", "group/mill"], Cluster.PolicyFor(Jobs)!.UntilDone);
-        Assert.Equal(["group/audit", "group/mill=icon", "group/mill=image/#"], Cluster.UntilDoneWords(Jobs));
+        Assert.Equal(["group/audit", "group/mill=icon", "group/mill=image/#"], Cluster.RulesOf(Jobs).UntilDoneWords());
     }
 
     [Fact]
@@ -59,7 +59,7 @@ public sealed class GroupSubjectsTests
 
         Assert.Empty(Change(edit => edit.Apply(DirectoryFile.Parse(shown, "directory.yaml"))).Changes);
         Change(edit => edit.KeepUntilDone("jobs", ["mill"]));
-        Assert.Empty(Cluster.SubjectsIn(Jobs));
+        Assert.Empty(Cluster.RulesOf(Jobs).Subjects);
     }
 
     [Theory]
@@ -75,10 +75,10 @@ public sealed class GroupSubjectsTests
     {
         Change(edit => edit.KeepUntilDone("jobs", ["mill=image/#"]));
 
-        Assert.Null(Cluster.WhyAtRisk(Jobs, "group/mill"));
+        Assert.Null(Cluster.RulesOf(Jobs).WhyAtRisk("group/mill"));
         Assert.EndsWith(
             "`bft group add new --members listed` and then `bft topic edit jobs --until-done 'group/mill=image/#,group/new=mail'`.",
-            Cluster.WhyAtRisk(Jobs, "group/new", ["mail"]),
+            Cluster.RulesOf(Jobs).WhyAtRisk("group/new", ["mail"]),
             StringComparison.Ordinal);
     }
 
@@ -91,8 +91,8 @@ public sealed class GroupSubjectsTests
             edit.KeepUntilDone("jobs", ["mill"]);
         });
 
-        Assert.Null(Cluster.WhyAtRisk(Jobs, "group/mill"));
-        Assert.Contains("--until-done group/mill,group/audit", Cluster.WhyAtRisk(Jobs, "group/audit"), StringComparison.Ordinal);
+        Assert.Null(Cluster.RulesOf(Jobs).WhyAtRisk("group/mill"));
+        Assert.Contains("--until-done group/mill,group/audit", Cluster.RulesOf(Jobs).WhyAtRisk("group/audit"), StringComparison.Ordinal);
     }
 
     private DirectoryEdit Change(Action<DirectoryEdit> change)

@@ -169,7 +169,7 @@ internal abstract class OwnerParty(SimulatedCluster cluster, int id, string name
         bool isTurn = IsTurn(3 * Cluster.Plan.AdminCommands, out Lot lot) || Cluster.IsHealed;
         Read();
         DirectoryEdit edit = new(Settings, Key, Cluster.Scheme) { Signer = Cluster.SignerOf(this), ClockMs = ClockMs };
-        if (Settings.IsWaiting(organisation))
+        if (Settings.Rules.IsWaiting(organisation))
         {
             _command = isTurn ? RunAsync(ConfirmAsync) : null;
         }

@@ -163,7 +163,7 @@ internal class WitnessParty : Party, IWitnessOutputs
             disk, options, Cluster.Committee, Index, Cluster.Scheme, into.Role, into.Store,
             topic => _directory.SharedRetentionOf(topic) ?? (topic == ClusterDirectory.Topic
                 ? RetentionPolicy.KeepAll
-                : retention.Keeping(File.EnforcedPromiseOf(topic))));
+                : retention.Keeping(File.RulesOf(topic).EnforcedPromise)));
     }
 
     protected override void OnStart()

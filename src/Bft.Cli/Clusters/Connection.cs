@@ -164,7 +164,7 @@ internal sealed class Connection : IAsyncDisposable
             return name;
         }
 
-        string full = $"{name}@{Cluster.HomeOf(Client.Identity)}";
+        string full = $"{name}@{Cluster.Rules.Clients.HomeOf(Client.Identity)}";
         return IsReadable(Cluster, full) ? full : name;
 
         bool IsReadable(ClusterFile cluster, string topic) =>

@@ -25,7 +25,7 @@ internal sealed class ChangeView(ClusterFile cluster, Votes proposal, DateTimeOf
 
         table.Show(session, "");
         session.Answer($"The committee will have {size.Count} witnesses. A quorum is {size.Quorum}, and {size.FaultyMax} may be faulty.");
-        foreach (CommitteeMember member in Change.Members.Where(member => cluster.EntryOf(member) is var used
+        foreach (CommitteeMember member in Change.Members.Where(member => cluster.Rules.Witnesses.EntryOf(member) is var used
             && (used.Address != WitnessAddress.Parse(member.Address) || !used.Accepts(member.Pin))))
         {
             Session.Warn($"warning: the proposal has another address or pin for witness {member.Index} than your cluster.yaml, which "

@@ -41,7 +41,7 @@ internal static class Proposals
             : Directory.Exists(given) ? Path.Combine(given, ClusterFolder.WitnessFileName)
             : given;
         WitnessEntry entry = EntryFile.LoadWitness(path, 0);
-        WitnessEntry? listed = cluster.ListedOf(change.Add(entry).Index);
+        WitnessEntry? listed = cluster.Rules.Witnesses.ListedOf(change.Add(entry).Index);
         if (listed is null ? entry is not { Socket: null, NextPin: null } : listed.Address != entry.Address || !listed.Accepts(entry.Pin))
         {
             Session.Warn(listed is null

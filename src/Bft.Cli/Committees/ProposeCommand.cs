@@ -88,7 +88,7 @@ internal static class ProposeCommand
     private static void ShowFollowers(Session session, ClusterFile cluster, CommitteeChange change)
     {
         string entries = string.Concat(change.Members.Where(member => cluster.StandingOf(member.Index) is null)
-            .Select(member => ClusterFileWriter.FollowerText(cluster.EntryOf(member))));
+            .Select(member => ClusterFileWriter.FollowerText(cluster.Rules.Witnesses.EntryOf(member))));
         if (entries.Length > 0)
         {
             session.Answer(TerminalText.Lines(

@@ -47,7 +47,7 @@ internal static class ClientViews
         foreach ((DirectoryTopic entry, PolicySource source) in EntryFields.TopicsOf(cluster))
         {
             // One entry can override another of the same name, so a single topic is judged as the witnesses judge it.
-            TopicPolicy? policy = entry.Name.EndsWith('*') ? cluster.PolicyOf(entry) : cluster.PolicyFor(new Topic(entry.Name));
+            TopicPolicy? policy = entry.Name.EndsWith('*') ? cluster.Rules.Policies.PolicyOf(entry) : cluster.PolicyFor(new Topic(entry.Name));
             bool mayPublish = policy?.Publishers.Contains(client.Key) == true;
             bool mayRead = policy?.Readers.Contains(client.Key) == true;
             if (mayPublish || mayRead)
@@ -85,7 +85,7 @@ internal static class ClientViews
         return new JsonObject
         {
             ["topic"] = name,
-            ["mayList"] = client.Cluster.MayList(topic, client.Identity),
+            ["mayList"] = client.Cluster.RulesOf(topic).MayList(client.Identity),
             ["messages"] = figures?.Messages ?? 0,
             ["bytes"] = figures?.Bytes ?? 0,
             ["ageSeconds"] = (DateTimeOffset.UtcNow - figures?.LastActivity)?.TotalSeconds,

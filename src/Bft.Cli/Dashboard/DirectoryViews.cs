@@ -68,9 +68,8 @@ internal sealed class DirectoryViews(BftClient client)
 
     private static IEnumerable<(DirectoryTopic Entry, PolicySource Source)> GroupsOf(ClusterFile cluster) =>
         cluster.Directory.Groups
-        .Select(group =>
-            (Entry: cluster.EntryFor(new Topic(BuiltInTopics.Progress + group.Name), out PolicySource source)!,
-                Source: source))
+        .Select(group => cluster.RulesOf(new Topic(BuiltInTopics.Progress + group.Name)))
+        .Select(rules => (Entry: rules.Entry!, rules.Source))
         .Where(one => one is { Source: PolicySource.BuiltIn, Entry: not null });
 
     private async Task<IReadOnlyList<DirectoryEvent>> HistoryAsync(

@@ -135,7 +135,7 @@ internal sealed class GroupViews(BftClient client)
         }
 
         Topic progress = new(Prefix + group);
-        if (cluster.EntryFor(progress, out PolicySource source) is not { Name: not "*" } entry)
+        if (cluster.RulesOf(progress) is not { Entry: { Name: not "*" } entry, Source: var source })
         {
             return null;
         }

@@ -45,10 +45,11 @@ internal sealed class TopicViews(BftClient client)
         Topic topic = new(name);
         ClusterFile cluster = await DirectoryViews.PresentAsync(client, cancellationToken);
         TopicInfo? figures = await TopicListing.FindAsync(client, topic, cancellationToken);
-        DirectoryTopic? entry = cluster.EntryFor(topic, out PolicySource source);
+        TopicRules rules = cluster.RulesOf(topic);
+        DirectoryTopic? entry = rules.Entry;
         if (entry is null || (figures is null && entry.Name != name))
         {
-            bool isSecret = entry is not null && !cluster.MayList(topic, client.Identity);
+            bool isSecret = entry is not null && !rules.MayList(client.Identity);
             return new JsonObject
             {
                 ["missing"] = entry is null ? missing
@@ -64,7 +65,7 @@ internal sealed class TopicViews(BftClient client)
             ["mayRead"] = mayRead,
             ["figures"] = figures is null ? null : (await RowsAsync([figures], groups, cancellationToken))[0],
             ["entry"] = DirectoryViews.ViewOf(entry),
-            ["source"] = EntryFields.NameOf(source),
+            ["source"] = EntryFields.NameOf(rules.Source),
             ["keeps"] = PlainText.Escape(EntryFields.RetentionOf(entry, cluster, topic)),
             ["isOrdered"] = cluster.OrderOf(topic) is not null,
             ["streamCount"] = streams.Count,
@@ -140,7 +141,7 @@ internal sealed class TopicViews(BftClient client)
             ["bytes"] = topic.Bytes,
             ["isEstimate"] = topic.IsEstimate,
             ["rate"] = rate,
-            ["policy"] = client.Cluster.EntryFor(topic.Topic, out _) is not { } entry ? "" : PlainText.Escape(
+            ["policy"] = client.Cluster.RulesOf(topic.Topic).Entry is not { } entry ? "" : PlainText.Escape(
                 $"publish: {EntryFields.List(entry.Publishers)} · read: {EntryFields.List(entry.Readers)} "
                 + $"· keeps {string.Join(" · ", holds[topic.Topic].Prepend(EntryFields.RetentionOf(entry, client.Cluster, topic.Topic)))}"),
             ["holds"] = holds[topic.Topic].Select(PlainText.Escape).ToJson(),

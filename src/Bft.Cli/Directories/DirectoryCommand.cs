@@ -97,7 +97,7 @@ internal static class DirectoryCommand
         await using Connection connection = DirectoryRun.Open(session);
         ClientDirectory reader = connection.Client.Directory;
         ClusterFile cluster = await DirectoryRun.ReadAsync(session, connection, reader.RefreshAsync);
-        Organisation shown = cluster.Directory.Ownership.Named(session.Get(Named) ?? cluster.HomeOf(connection.Client.Identity))
+        Organisation shown = cluster.Directory.Ownership.Named(session.Get(Named) ?? cluster.Rules.Clients.HomeOf(connection.Client.Identity))
             ?? throw new DirectoryException(
                 $"Name one with --organisation. The cluster has: {EntryFields.List(cluster.Directory.Organisations.Select(one => one.Name), "none")}.");
         ClusterDirectory directory = former is not { } key ? cluster.Directory

@@ -50,7 +50,7 @@ internal static class DirectoryRun
             DirectoryEdit edit = await ReadAsync(
                 session, connection, stop => begin?.Invoke(session, directory, stop) ?? directory.EditAsync(stop));
             change(session, edit);
-            if (edit.Confirmed is null && edit.Cluster.IsWaiting(edit.Organisation.Name))
+            if (edit.Confirmed is null && edit.Cluster.Rules.IsWaiting(edit.Organisation.Name))
             {
                 edit.Note(RightAdvice.WaitOf(edit.Organisation.Name));
             }
@@ -219,7 +219,7 @@ internal static class DirectoryRun
         $"{topic.Topic}: {Counted.Messages(topic.Messages)}, {Amounts.Size(topic.Bytes)}";
 
     private static string DescribeShortened(TopicInfo topic, ClusterFile after) =>
-        $"{topic.Topic}: what its retention ({EntryFields.RetentionOf(after.EntryFor(topic.Topic, out _)!, after, topic.Topic)}) "
+        $"{topic.Topic}: what its retention ({EntryFields.RetentionOf(after.RulesOf(topic.Topic).Entry!, after, topic.Topic)}) "
         + $"does not keep of {Counted.Messages(topic.Messages)}, {Amounts.Size(topic.Bytes)}";
 
     private static IEnumerable<string> Some<T>(IReadOnlyList<T> items, Func<T, string> describe, bool all = false) =>

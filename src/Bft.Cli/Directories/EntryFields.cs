@@ -66,7 +66,7 @@ internal static class EntryFields
 
     /// <summary>Returns the entries of cluster.yaml and of the directory.</summary>
     public static IEnumerable<(DirectoryTopic Entry, PolicySource Source)> TopicsOf(ClusterFile cluster) =>
-        cluster.Topics.Select(listed => (cluster.EntryOf(listed), PolicySource.File))
+        cluster.Topics.Select(listed => (cluster.Rules.Entries.EntryOf(listed), PolicySource.File))
             .Concat(cluster.Directory.Topics.Select(topic => (topic, PolicySource.Directory)))
             .Concat(cluster.Directory.Organisations.SelectMany(one => cluster.Directory.ClosedIn(one.Name)).OfType<DirectoryTopic>()
                 .Select(topic => (topic, PolicySource.Closed)));
@@ -92,7 +92,7 @@ internal static class EntryFields
     {
         string kept = cluster.Directory.HasVoidConsumers(topic.Name) ? "everything, until --until-done is set again" : RetentionOf(topic);
         AppendOnlyPromise? promise = cluster.PromiseOf(name);
-        if (cluster.UntilDoneWords(name) is [_, ..] consumers)
+        if (cluster.RulesOf(name).UntilDoneWords() is [_, ..] consumers)
         {
             string until = $"until done by {List(consumers)}";
             kept = promise is null && topic is { RetainAge: null, RetainBytes: null } ? until : $"{kept}; at least {until}";

@@ -25,7 +25,7 @@ internal sealed class ListOptions(EntryLists list, string name, string who)
                 .Except(Given(_remove), StringComparer.Ordinal)];
         foreach (string removed in Given(_remove))
         {
-            ClientEntry? client = edit.Cluster.ClientWithName(removed);
+            ClientEntry? client = edit.Cluster.Rules.Clients.ClientWithName(removed);
             CommandException.ThrowIfAny(
                 client is null
                     ? (before.Contains(removed, StringComparer.Ordinal)

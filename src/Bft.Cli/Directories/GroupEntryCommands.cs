@@ -59,7 +59,7 @@ internal static class GroupEntryCommands
     private static IReadOnlyList<string> PresentMembers(DirectoryEdit edit, string group)
     {
         string progress = BuiltInTopics.Progress + edit.GroupName(group);
-        return Topic.WhyIllegal(progress) is null ? edit.Cluster.EntryFor(new Topic(progress), out _)?.Publishers ?? [] : [];
+        return Topic.WhyIllegal(progress) is null ? edit.Cluster.RulesOf(new Topic(progress)).Entry?.Publishers ?? [] : [];
     }
 
     private static void Edit(Session session, DirectoryEdit edit) => Set(session, edit, edit.FindGroup(session.Get(Name))
@@ -96,9 +96,9 @@ internal static class GroupEntryCommands
                 });
             }
 
-            IReadOnlyList<string> members = added?.Members ?? cluster.EntryFor(new Topic(BuiltInTopics.Progress + name), out _)?.Publishers ?? [];
+            IReadOnlyList<string> members = added?.Members ?? cluster.RulesOf(new Topic(BuiltInTopics.Progress + name)).Entry?.Publishers ?? [];
             string record = isActive ? $"{Amounts.Age(last)} ago"
-                : cluster.MayList(new Topic(BuiltInTopics.Progress + name), connection.Client.Identity) ? "none"
+                : cluster.RulesOf(new Topic(BuiltInTopics.Progress + name)).MayList(connection.Client.Identity) ? "none"
                 : "not readable";
             table.Add(name, EntryFields.List(members), added is null ? "" : EntryFields.List(added.Readers), record);
         }

@@ -9,7 +9,7 @@ internal static class HoldView
 {
     public static async Task ShowAsync(Session session, BftClient client, Topic topic)
     {
-        if (topic.Name.EndsWith('*') || !client.Cluster.MayList(topic, client.Identity))
+        if (topic.Name.EndsWith('*') || !client.Cluster.RulesOf(topic).MayList(client.Identity))
         {
             return;
         }

@@ -33,7 +33,7 @@ internal sealed record RevokedRight(string Name, string List, string Entry)
 
     /// <summary>D5: an entry of cluster.yaml goes on applying, so the directory takes nothing from it.</summary>
     private static DirectoryTopic? EntryBefore(DirectoryEdit edit, string name) =>
-        Topic.WhyIllegal(name) is null && edit.Cluster.EntryFor(new Topic(name), out PolicySource source) is { } entry
+        Topic.WhyIllegal(name) is null && edit.Cluster.RulesOf(new Topic(name)) is { Entry: { } entry, Source: var source }
         && (source != PolicySource.File || entry.Name == "*")
             ? entry
             : null;
@@ -44,7 +44,7 @@ internal sealed record RevokedRight(string Name, string List, string Entry)
         return before.Except(after, StringComparer.Ordinal).Where(name => !IsCovered(name))
             .Select(name => new RevokedRight(name, list, entry.Name));
 
-        bool IsCovered(string name) => edit.Cluster.ClientWithName(name) is { } client
+        bool IsCovered(string name) => edit.Cluster.Rules.Clients.ClientWithName(name) is { } client
             ? after.Any(item => DirectoryNames.Means(item, client))
             : after.Contains(EntryReader.AllClients, StringComparer.Ordinal);
     }

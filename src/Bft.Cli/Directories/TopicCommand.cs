@@ -132,18 +132,19 @@ internal static class TopicCommand
     private static void Add(Session session, DirectoryEdit edit)
     {
         (string name, DirectoryTopic? known) = (session.Get(Name), edit.FindTopic(session.Get(Name)));
-        DirectoryTopic wider = edit.Cluster.EntryFor(TopicOf(session), out PolicySource source) ?? new DirectoryTopic(name, [], []);
+        TopicRules rules = edit.Cluster.RulesOf(TopicOf(session));
+        DirectoryTopic wider = rules.Entry ?? new DirectoryTopic(name, [], []);
         if (known is null)
         {
-            RequireReaders(session, edit, wider, source);
+            RequireReaders(session, edit, wider, rules.Source);
         }
 
-        bool isPromised = session.Get(AppendOnly) || edit.Cluster.EnforcedPromiseOf(TopicOf(session)) is not null;
+        bool isPromised = session.Get(AppendOnly) || edit.Cluster.RulesOf(TopicOf(session)).EnforcedPromise is not null;
         Set(session, edit, known ?? (isPromised ? new DirectoryTopic(name, wider.Publishers, wider.Readers) : wider with { Name = name }));
         if (known is null && !session.Has(UntilDone) && !BuiltInTopics.Includes(name))
         {
             edit.SetConsumers(name, edit.ConsumersOf(name), edit.Cluster.PolicyFor(TopicOf(session))?.UntilDone ?? []);
-            edit.SetSubjects(name, edit.Cluster.SubjectsIn(TopicOf(session)));
+            edit.SetSubjects(name, edit.Cluster.RulesOf(TopicOf(session)).Subjects);
         }
 
         CommandException.ThrowIf(
@@ -175,7 +176,7 @@ internal static class TopicCommand
     private static void Set(Session session, DirectoryEdit edit, DirectoryTopic before)
     {
         CommandException.ThrowIf(
-            IsTurnedOff(session, AppendOnly) && edit.Cluster.EnforcedPromiseOf(new Topic(before.Name)) is not null,
+            IsTurnedOff(session, AppendOnly) && edit.Cluster.RulesOf(new Topic(before.Name)).EnforcedPromise is not null,
             $"the topic '{before.Name}' is append-only, and nobody can take that promise back.", ExitCode.Invalid);
         CommandException.ThrowIf(
             IsTurnedOff(session, Ordered) && !session.Has(Orderers) && edit.Cluster.Directory.OrderOf(before.Name) is not null,
@@ -270,12 +271,13 @@ internal static class TopicCommand
         await using Connection connection = DirectoryRun.Open(session);
         ClusterFile cluster = await DirectoryRun.ReadAsync(session, connection, connection.Client.Directory.RefreshAsync);
         Topic name = TopicOf(session);
-        DirectoryTopic topic = cluster.EntryFor(name, out PolicySource source)
+        TopicRules rules = cluster.RulesOf(name);
+        DirectoryTopic topic = rules.Entry
             ?? throw new DirectoryException($"No entry applies to the topic '{name}', so nobody may use it.");
-        Write(session, topic, source, cluster, name);
+        Write(session, topic, rules.Source, cluster, name);
         session.Answer(TerminalText.Lines(
         [
-            $"Entry: {topic.Name} ({EntryFields.NameOf(source)})", $"Owner: {cluster.Directory.OwnerOf(name)?.Name ?? "none"}",
+            $"Entry: {topic.Name} ({EntryFields.NameOf(rules.Source)})", $"Owner: {cluster.Directory.OwnerOf(name)?.Name ?? "none"}",
             $"Publish: {EntryFields.List(topic.Publishers)}", $"Read: {EntryFields.List(topic.Readers)}",
             $"Keeps: {EntryFields.RetentionOf(topic, cluster, name)}",
         ]));
@@ -302,7 +304,7 @@ internal static class TopicCommand
             fields.WriteBoolean("appendOnly", promise is not null);
             fields.WriteNumberOrNull("appendOnlySeconds", (long?)promise?.Age?.TotalSeconds);
             fields.WriteStrings("untilDone", cluster.PolicyFor(name)?.UntilDone ?? []);
-            fields.WriteStrings("subjects", cluster.SubjectsIn(name).Select(one => one.ToString()));
+            fields.WriteStrings("subjects", cluster.RulesOf(name).Subjects.Select(one => one.ToString()));
             fields.WriteString("order", cluster.OrderOf(name)?.ToString());
         });
 

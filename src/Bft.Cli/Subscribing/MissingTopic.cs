@@ -45,7 +45,7 @@ internal sealed class MissingTopic : IAsyncDisposable
             || (cluster.Directory.ManagedBy(client.Identity) is { } own && own == cluster.Directory.OwnerOf(topic));
         if (maySee && !names.Contains(topic.Name, StringComparer.Ordinal))
         {
-            session.Note(cluster.EntryFor(topic, out _)?.Name == topic.Name
+            session.Note(cluster.RulesOf(topic).Entry?.Name == topic.Name
                 ? $"The topic '{topic}' has no messages yet."
                 : $"The topic '{topic}' does not exist yet. Its first message creates it.{Spelling.Suggest(topic.Name, names)}");
         }

@@ -45,7 +45,7 @@ internal sealed class OrdererDuty
         }
 
         string owner = OwnerOf(order);
-        bool? isAccepted = _cluster.OrdersFor(_key, owner);
+        bool? isAccepted = _cluster.Rules.OrdersFor(_key, owner);
         if (isAccepted ?? hasBegun())
         {
             return null;

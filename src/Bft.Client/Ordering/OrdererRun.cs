@@ -87,7 +87,7 @@ internal sealed class OrdererRun
         lock (_gate)
         {
             _orderer.Wanted = cluster.Directory.OrderOf(Topic.Name) is { } entry && entry.OrderId == _order.Id ? entry.Wanted : null;
-            _orderer.ApprovesWanted = cluster.Directory.OwnerOf(Topic)?.Name == cluster.HomeOf(_client.Identity);
+            _orderer.ApprovesWanted = cluster.Directory.OwnerOf(Topic)?.Name == cluster.Rules.Clients.HomeOf(_client.Identity);
             _orderer.RefreshMs = (long?)cluster.PolicyFor(CutReader.TopicOf(Topic))?.RetainAge?.TotalMilliseconds / 4;
         }
 

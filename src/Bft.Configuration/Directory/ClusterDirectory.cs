@@ -4,7 +4,7 @@ using Bft.Protocol.Model;
 namespace Bft.Configuration;
 
 /// <summary>The clients, topics and groups that the organisations' admins have published, at one moment.</summary>
-/// <remarks><see cref="ClusterFile"/> combines them with the entries of cluster.yaml.</remarks>
+/// <remarks><see cref="ClusterFile"/> answers from them together with the entries of cluster.yaml.</remarks>
 public sealed class ClusterDirectory
 {
     private readonly Dictionary<string, OrganisationEntries> _entries;

@@ -111,7 +111,7 @@ public sealed partial class DirectoryEdit
 
     internal void CheckAgainst(ClusterFile whole)
     {
-        if (UnknownNames?.Find(name => whole.ClientWithName(name) is null) is { } unknown)
+        if (UnknownNames?.Find(name => whole.Rules.Clients.ClientWithName(name) is null) is { } unknown)
         {
             throw NoSuchName(unknown);
         }
@@ -165,7 +165,7 @@ public sealed partial class DirectoryEdit
     internal bool IsPurged(Topic topic) =>
         _purges.Exists(purge => TopicPatterns.Covers(purge.Pattern, topic.Name) && purge.Includes(topic));
 
-    private string? WhyTooShort(DirectoryTopic entry) => Cluster.EnforcedPromiseOf(new Topic(entry.Name)) is { } promise
+    private string? WhyTooShort(DirectoryTopic entry) => Cluster.RulesOf(new Topic(entry.Name)).EnforcedPromise is { } promise
         && (entry.RetainBytes is not null || entry.RetainAge < (promise.Age ?? TimeSpan.MaxValue))
             ? $"The topic '{entry.Name}' is append-only {TopicPromise.TermOf(promise)}, so its retention cannot be shortened."
             : null;
@@ -212,8 +212,8 @@ public sealed partial class DirectoryEdit
         Refuse(Find(new(EntryKind.RetiredKey, client.Name, client.Key)) is null ? null
             : $"This key of {client.Name} was removed or replaced, and never counts again. Make a new one with `bft identity`.");
         DirectoryClient? old = FindClient(client.Name);
-        Refuse(old is not null || Cluster.ClientWithName(client.Name) is null
-            && Cluster.ClientWithName(DirectoryNames.ShortOf(client.Name)) is null
+        Refuse(old is not null || Cluster.Rules.Clients.ClientWithName(client.Name) is null
+            && Cluster.Rules.Clients.ClientWithName(DirectoryNames.ShortOf(client.Name)) is null
             ? null
             : $"cluster.yaml already lists a client named {DirectoryNames.ShortOf(client.Name)}. Choose another name.");
         bool wasOther = Before(client.Id) is Removal || (isNew && Before(client.Id) is null
@@ -318,7 +318,7 @@ public sealed partial class DirectoryEdit
         }
 
         bool Includes(Topic topic) =>
-            Cluster.EntryFor(topic, out PolicySource source)?.Name == pattern && source is PolicySource.Directory or PolicySource.Closed
+            Cluster.RulesOf(topic) is { Source: PolicySource.Directory or PolicySource.Closed } rules && rules.Entry?.Name == pattern
             && !IsSpared(topic.Name) && wasShown?.Invoke(topic) != false;
 
         bool IsSpared(string name) => spared.Any(other => TopicPatterns.Covers(other, name));
@@ -393,7 +393,7 @@ public sealed partial class DirectoryEdit
         bool isKnown = name == EntryReader.AllClients
             || (name.StartsWith("*@", StringComparison.Ordinal) ? Cluster.Directory.Ownership.Named(name[2..]) is not null
                 : Find(new(EntryKind.Client, name)) is { } own ? own is DirectoryClient
-                : Cluster.ClientWithName(name) is not null);
+                : Cluster.Rules.Clients.ClientWithName(name) is not null);
         if (isKnown)
         {
             return name;

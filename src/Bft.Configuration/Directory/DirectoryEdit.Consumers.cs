@@ -80,8 +80,8 @@ public sealed partial class DirectoryEdit
         string plain = isGroup || isClient ? name.Split('/', 2)[1] : name;
         string group = BuiltInTopics.Progress + (FindGroup(plain)?.Name ?? plain);
         string client = ListName(plain);
-        bool hasGroup = !isClient && (FindGroup(plain) is not null || Cluster.HasConsumer(group));
-        bool hasClient = !isGroup && (FindClient(plain) is not null || Cluster.HasConsumer(client));
+        bool hasGroup = !isClient && (FindGroup(plain) is not null || Cluster.Rules.HasConsumer(group));
+        bool hasClient = !isGroup && (FindClient(plain) is not null || Cluster.Rules.HasConsumer(client));
         Refuse(hasGroup && hasClient ? $"'{name}' is both a group and a client. Write group/{name} or client/{name}." : null);
         Refuse(hasGroup || hasClient ? null
             : $"There is no group or client '{name}'. `bft group add` adds a group, and `bft client list` shows the clients.");

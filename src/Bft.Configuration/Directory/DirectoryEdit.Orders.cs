@@ -83,7 +83,7 @@ public sealed partial class DirectoryEdit
 
     private void NoteUnaccepted(IEnumerable<PublicKey> keys)
     {
-        string[] others = [.. keys.Where(key => Cluster.OrdersFor(key, Organisation.Name) != true)
+        string[] others = [.. keys.Where(key => Cluster.Rules.OrdersFor(key, Organisation.Name) != true)
             .Select(Cluster.Directory.OrganisationOf).OfType<string>().Distinct(StringComparer.Ordinal)];
         if (others is not [])
         {
@@ -234,7 +234,7 @@ public sealed partial class DirectoryEdit
         Refuse(keys.Length is > 0 and <= Charter.OrderersMax ? null : $"A topic needs from 1 to {Charter.OrderersMax} orderers.");
         return keys;
 
-        PublicKey KeyOf(string name) => FindClient(name)?.Key ?? Cluster.ClientWithName(name)?.Key ?? throw new DirectoryException(
+        PublicKey KeyOf(string name) => FindClient(name)?.Key ?? Cluster.Rules.Clients.ClientWithName(name)?.Key ?? throw new DirectoryException(
             $"There is no client '{name}' to order the topic. Its organisation adds it with `bft client add`, or --orderers names others.");
     }
 }

@@ -154,7 +154,7 @@ public sealed partial class DirectoryEdit
     {
         DirectoryTopic entry = FindTopic(topic) ?? throw new DirectoryException($"The topic '{topic}' needs an entry of its own first.");
         TopicPromise promise = new(topic, new AppendOnlyPromise(AppendOnlyPromise.Unconfirmed, entry.RetainAge));
-        Refuse(WhyNot(promise) ?? Cluster.WhyNoPromise(Organisation, promise));
+        Refuse(WhyNot(promise) ?? Cluster.Rules.WhyNoPromise(Organisation, promise));
         Refuse(entry.RetainBytes is null ? null : $"An append-only topic has no limit in bytes. Remove the retainBytes of '{topic}'.");
         _promises.Add(promise);
         PromiseOrder(topic, entry.RetainAge);
@@ -280,7 +280,7 @@ public sealed partial class DirectoryEdit
     /// <param name="earlier">The copies of the directory from before the restore, the newest first.</param>
     internal void Confirm(IReadOnlyList<ClusterDirectory> earlier)
     {
-        if (!Cluster.IsWaiting(Organisation.Name))
+        if (!Cluster.Rules.IsWaiting(Organisation.Name))
         {
             return;
         }
@@ -349,7 +349,7 @@ public sealed partial class DirectoryEdit
     private static string? WhyExposed(DirectoryTopic entry, ClusterFile after)
     {
         // D5: an entry of cluster.yaml has applied all along.
-        return after.EntryFor(new Topic(entry.Name), out PolicySource source) is { } wider && (source != PolicySource.File || wider.Name == "*")
+        return after.RulesOf(new Topic(entry.Name)) is { Entry: { } wider, Source: var source } && (source != PolicySource.File || wider.Name == "*")
             && string.Join(", ", DirectoryNames.Beyond(wider.Readers, entry.Readers)) is { Length: > 0 } others
                 ? $"The messages of '{entry.Name}' would fall under the entry '{wider.Name}', which lets {others} read them."
                 : null;

@@ -33,7 +33,7 @@ internal static class LostChanges
         foreach (Topic topic in purged.Order(StringComparer.Ordinal).Select(name => new Topic(name)))
         {
             // A later list of readers was not meant for the messages that the restore has brought back.
-            if (edit.Cluster.EntryFor(topic, out _) is { } before && after.EntryFor(topic, out _) is { } later
+            if (edit.Cluster.RulesOf(topic).Entry is { } before && after.RulesOf(topic).Entry is { } later
                 && BuiltInTopics.OrderedBy(topic.Name) is null && DirectoryNames.Beyond(later.Readers, before.Readers).Any())
             {
                 edit.Repeat(new DirectoryTopic(topic.Name, [], []));

@@ -25,7 +25,7 @@ internal static class EntryNotes
     {
         Committee committee = cluster.Committee;
         WitnessIndex index = entry.Index;
-        WitnessEntry? applied = cluster.ListedOf(index);
+        WitnessEntry? applied = cluster.Rules.Witnesses.ListedOf(index);
         string? text = list == "followers" && applied != entry
             ? $"The entry with the index {index} under 'followers' is not used, because " + (committee.IndexEverOf(entry.Key) is { } owner
                 ? $"its key is or was the key of witness {owner}."
@@ -45,12 +45,12 @@ internal static class EntryNotes
 
     private static EntryNote? Source(ClusterFile cluster, WitnessEntry member)
     {
-        if (cluster.RecordedOf(member.Index) is not var (recorded, epoch))
+        if (cluster.Rules.Witnesses.RecordedOf(member.Index) is not var (recorded, epoch))
         {
             return null;
         }
 
-        if (cluster.ListedOf(member.Index) is null)
+        if (cluster.Rules.Witnesses.ListedOf(member.Index) is null)
         {
             return new EntryNote(
                 $"Witness {member.Index} has no entry in cluster.yaml, so it keeps the address and pin that it had when epoch "

@@ -5,20 +5,20 @@ namespace Bft.Configuration;
 /// <summary>
 /// The keys that a list of names stands for. A list with <c>*</c> is not expanded unless somebody enumerates it.
 /// </summary>
-internal sealed class ClientSet(ClusterFile cluster, IReadOnlyList<string> names) : IReadOnlySet<PublicKey>
+internal sealed class ClientSet(KnownClients clients, IReadOnlyList<string> names) : IReadOnlySet<PublicKey>
 {
     public int Count => Keys.Count;
 
     private HashSet<PublicKey> Keys => field ??=
     [
         .. (names.Any(name => name.StartsWith('*'))
-            ? cluster.AllClients
-            : names.Select(cluster.ClientWithName).OfType<ClientEntry>())
+            ? clients.All
+            : names.Select(clients.ClientWithName).OfType<ClientEntry>())
             .Select(client => client.Key).Where(Contains),
     ];
 
     public bool Contains(PublicKey item) =>
-        cluster.ClientOf(item) is { } client && names.Any(name => DirectoryNames.Means(name, client));
+        clients.ClientOf(item) is { } client && names.Any(name => DirectoryNames.Means(name, client));
 
     public bool IsProperSubsetOf(IEnumerable<PublicKey> other) => Keys.IsProperSubsetOf(other);
 

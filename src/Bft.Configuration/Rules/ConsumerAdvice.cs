@@ -3,45 +3,48 @@ using Bft.Protocol.Model;
 namespace Bft.Configuration;
 
 /// <summary>U1: compares what a consumer needs with what a topic's owner has set, and words the command that mends it.</summary>
-internal static class ConsumerRules
+internal static class ConsumerAdvice
 {
-    /// <summary>Returns the subjects that the owner has given to the groups for which a topic keeps its messages.</summary>
-    public static IReadOnlyList<GroupSubject> SubjectsIn(this ClusterFile cluster, Topic topic)
+    /// <summary>Returns sentences with the command that helps, if retention can delete what a consumer needs.</summary>
+    public static string? WhyAtRisk(this TopicRules rules, string consumer, IReadOnlyList<string>? subjects = null)
     {
-        if (cluster.PolicyFor(topic) is not { UntilDone: [_, ..] consumers } policy)
+        // A topic with named consumers deletes what those have finished, even without a limit.
+        if (rules.Policy is not ({ RetainBytes: not null } or { RetainAge: not null } or { UntilDone: [_, ..] })
+            || BuiltInTopics.Includes(rules.Topic.Name) || rules.Consumers.Contains(consumer, StringComparer.Ordinal))
         {
-            return [];
+            return null;
         }
 
-        OrganisationEntries? entries = cluster.Directory.EntriesOf(cluster.Directory.OwnerOf(topic)?.Name);
-        return [.. (entries?.SubjectsOf(policy.Pattern) ?? []).Where(one => consumers.Contains(one.Consumer, StringComparer.Ordinal))];
+        return PlainText.Escape(
+            $"The retention of '{rules.Topic}' can delete messages that {consumer} has not finished. "
+            + rules.HowToKeepFor(consumer, subjects ?? []));
     }
 
     /// <summary>Returns a topic's consumers as <c>--until-done</c> takes them.</summary>
-    public static string[] UntilDoneWords(this ClusterFile cluster, Topic topic) =>
-        TopicSubjects.WordsOf(cluster.PolicyFor(topic)?.UntilDone ?? [], cluster.SubjectsIn(topic));
+    public static string[] UntilDoneWords(this TopicRules rules) => TopicSubjects.WordsOf(rules.Consumers, rules.Subjects);
 
     /// <summary>Returns the sentence that says how a topic comes to keep its messages for a consumer with these subjects.</summary>
-    public static string HowToKeepFor(this ClusterFile cluster, Topic topic, string consumer, IReadOnlyList<string> patterns)
+    public static string HowToKeepFor(this TopicRules rules, string consumer, IReadOnlyList<string> patterns)
     {
-        string entry = cluster.EntryFor(topic, out PolicySource source)!.Name;
-        IEnumerable<string> consumers = cluster.PolicyFor(topic)!.UntilDone.Union([consumer], StringComparer.Ordinal);
+        ClusterRules cluster = rules.Cluster;
+        string entry = rules.Entry!.Name;
+        IEnumerable<string> consumers = rules.Consumers.Union([consumer], StringComparer.Ordinal);
         GroupSubject[] subjects =
         [
-            .. cluster.SubjectsIn(topic).Where(one => one.Consumer != consumer),
+            .. rules.Subjects.Where(one => one.Consumer != consumer),
             .. patterns.Select(pattern => new GroupSubject(consumer, pattern)),
         ];
-        string verb = source == PolicySource.Directory && entry == topic.Name ? "edit" : "add";
+        string verb = rules.Source == PolicySource.Directory && entry == rules.Topic.Name ? "edit" : "add";
         string words = ShellWord.Of(string.Join(',', TopicSubjects.WordsOf(consumers, subjects)));
-        string commands = $"`bft topic {verb} {ShellWord.Of(topic.Name)} --until-done {words}`";
+        string commands = $"`bft topic {verb} {ShellWord.Of(rules.Topic.Name)} --until-done {words}`";
         if (cluster.Directory.IsUsed && TopicConsumers.IsGroup(consumer) && !cluster.HasConsumer(consumer))
         {
             // A group that nobody has added has its members from the entry "*", and they must stay members.
-            string members = ShellWord.Of(string.Join(',', cluster.EntryFor(new Topic(consumer), out _)?.Publishers ?? []));
+            string members = ShellWord.Of(string.Join(',', cluster.Of(new Topic(consumer)).Entry?.Publishers ?? []));
             commands = $"`bft group add {ShellWord.Of(consumer[BuiltInTopics.Progress.Length..])} --members {members}` and then {commands}";
         }
 
-        return !cluster.Directory.IsUsed || (source == PolicySource.File && entry != "*")
+        return !cluster.Directory.IsUsed || (rules.Source == PolicySource.File && entry != "*")
             ? $"Take the retention out of the entry '{entry}' in every cluster.yaml, or move the topic to the directory and run {commands}."
             : $"An admin mends that with {commands}.";
     }

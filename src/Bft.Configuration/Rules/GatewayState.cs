@@ -17,26 +17,26 @@ internal static class GatewayState
     /// <summary>U3: returns how much a gateway may need of its topic before it has to wait.</summary>
     public static long NeededBytesMax(TopicPolicy? policy) => Math.Max(policy?.RetainBytes ?? 0, UsualNeededBytesMax);
 
-    /// <param name="cluster">The settings.</param>
+    /// <param name="cluster">The rules.</param>
     /// <param name="topic">A topic for which <see cref="IsIn"/> holds.</param>
     /// <param name="matched">The policy that the entries give it.</param>
-    public static TopicPolicy? PolicyOf(ClusterFile cluster, Topic topic, TopicPolicy? matched)
+    public static TopicPolicy? PolicyOf(ClusterRules cluster, Topic topic, TopicPolicy? matched)
     {
 #if PLANTED
         if (Planted.Is("state-open-to-all"))
         {
-            return cluster.PolicyFor(new Topic("any"));
+            return cluster.Of(new Topic("any")).Policy;
         }
 #endif
         string name = topic.Name[BuiltInTopics.Gateway.Length..];
-        if (cluster.ClientWithName(name) is not { } client)
+        if (cluster.Clients.ClientWithName(name) is not { } client)
         {
             // What a former client has left must not fall under a wider entry.
             return matched?.Pattern == topic.Name ? matched : null;
         }
 
         DirectoryTopic builtIn = BuiltInTopics.OfGateway(BuiltInTopics.Gateway, name, []);
-        TopicPolicy own = matched?.Pattern == topic.Name ? matched : cluster.PolicyOf(builtIn);
+        TopicPolicy own = matched?.Pattern == topic.Name ? matched : cluster.Policies.PolicyOf(builtIn);
         return new TopicPolicy(topic.Name, OwnerIn(own.Publishers), OwnerIn(own.Readers))
         {
             RetainBytes = own.RetainBytes ?? builtIn.RetainBytes,
@@ -45,6 +45,6 @@ internal static class GatewayState
             UntilDone = [name],
         };
 
-        ClientSet OwnerIn(IReadOnlySet<PublicKey> keys) => new(cluster, keys.Contains(client.Key) ? [name] : []);
+        ClientSet OwnerIn(IReadOnlySet<PublicKey> keys) => new(cluster.Clients, keys.Contains(client.Key) ? [name] : []);
     }
 }

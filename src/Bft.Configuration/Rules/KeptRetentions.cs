@@ -16,10 +16,10 @@ internal sealed class KeptRetentions
         _notes.Values.Where(note => note.Listed is not null && !note.WasListedAs(note.Kept)).Select(note => note.Topic);
 
     /// <summary>Returns the retention that applies to a topic, or null if it has no entry.</summary>
-    public RetentionTerms? RetentionOf(ClusterFile cluster, Topic topic)
+    public RetentionTerms? RetentionOf(TopicRules rules)
     {
-        RetentionTerms? listed = ListedFor(cluster, topic);
-        if (listed is not null && _notes.TryGetValue(topic, out RetentionNote? note) && note.WasListedAs(listed))
+        RetentionTerms? listed = rules.ListedRetention;
+        if (listed is not null && _notes.TryGetValue(rules.Topic, out RetentionNote? note) && note.WasListedAs(listed))
         {
             return note.Kept;
         }
@@ -30,7 +30,7 @@ internal sealed class KeptRetentions
     /// <summary>Ends the notes of the topics whose retention has changed, and returns what must be recorded.</summary>
     public List<RetentionNote> OnChanged(ClusterFile cluster)
     {
-        List<RetentionNote> ended = [.. _notes.Values.Where(note => !note.WasListedAs(ListedFor(cluster, note.Topic)))
+        List<RetentionNote> ended = [.. _notes.Values.Where(note => !note.WasListedAs(cluster.RulesOf(note.Topic).ListedRetention))
             .Select(note => note with { HasEnded = true })];
         foreach (RetentionNote note in ended)
         {
@@ -53,8 +53,4 @@ internal sealed class KeptRetentions
             _notes[note.Topic] = note;
         }
     }
-
-    private static RetentionTerms? ListedFor(ClusterFile cluster, Topic topic) => cluster.PolicyFor(topic) is { } policy
-        ? new RetentionTerms(policy.RetainBytes, policy.RetainAge, policy.RetainHistoryAge, policy.UntilDone)
-        : null;
 }

@@ -13,22 +13,25 @@ internal static class RightAdvice
         $"The cluster was restored from backups, so the organisation '{organisation}' waits until its admin has run `bft directory confirm`.";
 
     /// <inheritdoc cref="ClusterFile.HowToAllow"/>
-    public static string For(ClusterFile cluster, Topic topic, PublicKey key, bool toRead)
+    public static string For(TopicRules rules, PublicKey key, bool toRead)
     {
+        ClusterRules cluster = rules.Cluster;
+        Topic topic = rules.Topic;
         string list = toRead ? "read" : "publish";
-        DirectoryTopic? entry = cluster.EntryFor(topic, out PolicySource source);
+        DirectoryTopic? entry = rules.Entry;
+        PolicySource source = rules.Source;
         string inFile = $"Add the client to the topic's '{list}' list in every copy of cluster.yaml.";
         if (!cluster.Directory.IsUsed || (source == PolicySource.File && entry is { Name: not "*" }))
         {
             return inFile;
         }
 
-        if (cluster.ClientOf(key) is not { } client)
+        if (cluster.Clients.ClientOf(key) is not { } client)
         {
             return NoClient;
         }
 
-        if (cluster.WaitedFor(key, topic) is { } waiting)
+        if (rules.WaitedFor(key) is { } waiting)
         {
             return WaitOf(waiting);
         }
@@ -38,14 +41,14 @@ internal static class RightAdvice
             return "Only admins change the directory.";
         }
 
-        if (cluster.Directory.OwnerOf(topic) is null)
+        if (rules.Owner is null)
         {
             return $"No organisation owns that name. A topic's name usually begins with its organisation's, as in acme/jobs. {inFile}";
         }
 
         if (BuiltInTopics.OrderedBy(topic.Name) is { } ordered)
         {
-            return toRead ? For(cluster, new Topic(ordered), key, toRead) : "Only the topic's orderers publish there.";
+            return toRead ? For(cluster.Of(new Topic(ordered)), key, toRead) : "Only the topic's orderers publish there.";
         }
 
         if (IsPrivate(topic.Name) && entry is null)

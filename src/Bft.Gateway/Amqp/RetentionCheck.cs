@@ -17,7 +17,7 @@ internal sealed class RetentionCheck(BftClient client, GatewayOptions options, M
         // A key that may not read a topic has no queues in it.
         return options.Amqp is null || cluster.NameOf(client.Identity) is not { } name ? [] : options.VirtualHosts
             .Where(host => cluster.MayRead(host.Topic, client.Identity))
-            .Select(host => cluster.WhyAtRisk(host.Topic, name))
+            .Select(host => cluster.RulesOf(host.Topic).WhyAtRisk(name))
             .OfType<string>();
     }
 

@@ -54,7 +54,7 @@ internal sealed class GatewayHost
             protocol.CheckSettings(client, options);
         }
 
-        string folder = client.Cluster.FolderOf(client.Identity, key => Path.Combine(
+        string folder = client.Cluster.Rules.Clients.FolderOf(client.Identity, key => Path.Combine(
             client.DataDirectory!, "gateway", $"{client.Cluster.Committee.Cluster.ToString()[..16]}-{key.ToString()[..16]}"));
         FileDisk.At(folder);
         using DirectoryLock directory = DirectoryLock.TryTake(folder)

@@ -56,7 +56,7 @@ internal sealed class StatusReport(
             LargestTopics =
             [
                 .. Ledger.TopicSizes.OrderByDescending(size => size.Bytes)
-                    .Where(size => identity.Committee.IndexOf(key) is not null || identity.Cluster.MayList(size.Topic, key))
+                    .Where(size => identity.Committee.IndexOf(key) is not null || identity.Cluster.RulesOf(size.Topic).MayList(key))
                     .Take(StatusFrame.LargestTopicsMax),
             ],
         };

@@ -26,10 +26,10 @@ internal sealed class Consents(Func<ClusterFile> cluster, BatchStore store)
         }
 
         Topic topic = new(name);
-        ulong reach = Math.Max(cluster().FirstOpenCounter(topic), Above(store.PurgedUpTo(topic)));
+        ulong reach = Math.Max(cluster().RulesOf(topic).FirstOpenCounter, Above(store.PurgedUpTo(topic)));
 #if PLANTED
         reach = Planted.Is("promise-forgets-consent") ? 0
-            : Planted.Is("rival-spoils-promise") ? store.TopicNames.Select(cluster().FirstOpenCounter).Append(reach).Max()
+            : Planted.Is("rival-spoils-promise") ? store.TopicNames.Select(one => cluster().RulesOf(one).FirstOpenCounter).Append(reach).Max()
             : reach;
 #endif
 
@@ -83,11 +83,11 @@ internal sealed class Consents(Func<ClusterFile> cluster, BatchStore store)
 
     private bool Allows(Organisation owner, DirectoryRecord wanted, WitnessRole role, ulong counterMax)
     {
-        AppendOnlyPromise? made = cluster().EnforcedPromiseOf(new Topic(wanted.Entry.Name));
+        AppendOnlyPromise? made = cluster().RulesOf(new Topic(wanted.Entry.Name)).EnforcedPromise;
         return wanted.Entry switch
         {
             TopicPromise promise when cluster().Directory.Promises.HasOtherOrderThan(promise) => false,
-            TopicPromise { Promise.IsConfirmed: false } promise => cluster().WhyNoPromise(owner, promise) is null,
+            TopicPromise { Promise.IsConfirmed: false } promise => cluster().Rules.WhyNoPromise(owner, promise) is null,
             TopicPromise promise => made?.Seconds >= promise.Promise.Seconds && wanted.Version >= FirstSafeCounter(promise.Name, role)
                 && wanted.Version <= counterMax + DirectoryKeeper.PurgeAheadMaxMs,
             _ => !IsPromised(wanted.Entry.Name) && IsClosed(wanted) && wanted.Version <= counterMax,

@@ -62,7 +62,7 @@ internal sealed class NodeIdentity : IDisposable
                     + $"{options.ClusterFile}. Check that the key and the cluster file are from the same cluster. A new "
                     + "witness must be listed under followers.");
             WitnessEntry self = cluster.EntryOf(index)!;
-            TlsCertificate certificate = TlsCertificate.Load(options, self, cluster.ListedOf(index) is not null);
+            TlsCertificate certificate = TlsCertificate.Load(options, self, cluster.Rules.Witnesses.ListedOf(index) is not null);
             return new NodeIdentity(new Replaceable(cluster, certificate, keys, self), index, options.Listen ?? ListenAt(self));
         }
         catch
@@ -100,7 +100,7 @@ internal sealed class NodeIdentity : IDisposable
 
         // The certificate before stays undisposed: handshakes under way use it.
         ClusterFile now = read.With(Committee);
-        TlsCertificate certificate = TlsCertificate.Load(options, now.EntryOf(Index) ?? Self, now.ListedOf(Index) is not null);
+        TlsCertificate certificate = TlsCertificate.Load(options, now.EntryOf(Index) ?? Self, now.Rules.Witnesses.ListedOf(Index) is not null);
         Ed25519Signer[] keys = WithNextKey(_current.Keys, options);
         lock (_lock)
         {

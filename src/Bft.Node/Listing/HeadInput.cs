@@ -22,7 +22,7 @@ internal sealed class HeadInput(QueryFrame query, BatchStore store, Catalog cata
         Topic topic = query.Topic!.Value;
         if (role.HeadSigner is var (witness, key) && store.StreamCountOf(topic) <= SignedHead.StreamsMax)
         {
-            AppendOnlyPromise? promise = cluster().PromiseOf(topic);
+            AppendOnlyPromise? promise = cluster().RulesOf(topic).ConfirmedPromise;
             SignedHead head = new(role.Committee.Cluster, role.Committee.Epoch, witness, clockMs(), query.HeadNonce!.Value)
             {
                 Topic = topic,

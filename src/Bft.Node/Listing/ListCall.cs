@@ -20,7 +20,7 @@ internal sealed class ListCall(Catalog catalog, BatchStore store, ConsumerPositi
         CancellationToken cancellationToken)
     {
         QueryFrame query = await QueryAsync(requests, cancellationToken);
-        bool MayRead(Topic topic) => session.Peer is not null || identity.Cluster.MayList(topic, session.Client);
+        bool MayRead(Topic topic) => session.Peer is not null || identity.Cluster.RulesOf(topic).MayList(session.Client);
         if (query.Topic is { } asked && !MayRead(asked) && !IsForOwnStream(query, session.Client, identity))
         {
             throw new RpcException(new Status(StatusCode.PermissionDenied, "The topic's policy does not allow this client to read."));

@@ -25,7 +25,7 @@ internal sealed class ConsumerPositions(WitnessJournal journal, BatchStore store
     /// <summary>Whether the consumers may need other messages than at the last <see cref="Refresh"/>.</summary>
     public bool IsOutdated => HasChanged || _rules != cluster() || journal.ClockMs >= _expiring.DueMs;
 
-    public static IReadOnlyList<string> ConsumersOf(Topic topic, ClusterFile cluster) => cluster.PolicyFor(topic)?.UntilDone ?? [];
+    public static IReadOnlyList<string> ConsumersOf(Topic topic, ClusterFile cluster) => cluster.RulesOf(topic).Consumers;
 
     public void OnStored(StreamHeader stream)
     {
@@ -42,7 +42,7 @@ internal sealed class ConsumerPositions(WitnessJournal journal, BatchStore store
         IReadOnlyList<string> named = ConsumersOf(report.Topic!.Value);
 
         // M1: a group that nobody has added has dead letters too, and whoever may record its progress handles them.
-        bool isAllowed = cluster().ActsFor(report.Consumer!, sender)
+        bool isAllowed = cluster().Rules.ActsFor(report.Consumer!, sender)
             || (Payers.NeededKindOf(report.Topic.Value) == ShareKind.NeededDeadLetters
                 && cluster().MayPublish(new Topic(report.Consumer!), sender));
 #if PLANTED

@@ -38,7 +38,7 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
     {
         ClusterFile rules = cluster();
         List<Share> shares = [];
-        if (store.ListOf(Payers.Keys) is { } keys && Payers.IsBuiltInKeys(rules, Payers.Keys))
+        if (store.ListOf(Payers.Keys) is { } keys && rules.RulesOf(Payers.Keys).IsBuiltInKeys)
         {
             shares.Add(new Share(new ShareId(ShareKind.Keys, Topic: Payers.Keys), BuiltInTopics.Keys.RetainBytes)
             {
@@ -47,7 +47,7 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
             });
         }
 
-        Organisation[] owners = [.. rules.Directory.Organisations.Where(one => one.RetainBytes is not null && !rules.IsWaiting(one.Name))];
+        Organisation[] owners = [.. rules.Directory.Organisations.Where(one => one.RetainBytes is not null && !rules.Rules.IsWaiting(one.Name))];
         if (owners.Length > 0)
         {
             shares.AddRange(StoredSharesOf(owners, rules));
@@ -91,7 +91,7 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
         _orderParts.Clear();
         ClusterFile rules = cluster();
         ConcurrentDictionary<ShareId, Share> shares = new();
-        foreach (StreamLog log in StreamsIn(rules.Directory.Promises.Made.Keys.Where(topic => rules.EnforcedPromiseOf(topic) is not null)))
+        foreach (StreamLog log in StreamsIn(rules.Directory.Promises.Made.Keys.Where(topic => rules.RulesOf(topic).EnforcedPromise is not null)))
         {
             Count(log, shares);
         }
@@ -109,7 +109,7 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
     {
         ClusterDirectory directory = rules.Directory;
         ILookup<string?, TopicStreams> owned = store.Topics
-            .Where(topic => !Payers.IsBuiltInKeys(rules, topic.Topic) && rules.EnforcedPromiseOf(topic.Topic) is null)
+            .Where(topic => !rules.RulesOf(topic.Topic).IsBuiltInKeys && rules.RulesOf(topic.Topic).EnforcedPromise is null)
             .ToLookup(topic => directory.OwnerOf(topic.Topic)?.Name, StringComparer.Ordinal);
 
         // Anybody may write to the mailbox of a client of cluster.yaml. If that has no owner, the sender pays.
@@ -139,7 +139,7 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
     /// <summary>Finding the needed bytes may read the index, so it is spared where all stored bytes would fit.</summary>
     private bool CanBeFull(Topic topic, ClusterFile rules)
     {
-        long? limit = rules.PolicyFor(topic)?.RetainBytes ?? (Payers.IsMailbox(topic) ? UnreadBytesMax : null);
+        long? limit = rules.RulesOf(topic).Policy?.RetainBytes ?? (Payers.IsMailbox(topic) ? UnreadBytesMax : null);
         return store.ListOf(topic)?.BodyBytes > limit || rules.Directory.OwnerOf(topic)?.RetainBytes is not null;
     }
 
@@ -163,13 +163,13 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
     /// <summary>A consumer's state is freed by writing more. So a group's has no limit, and a gateway's a distant one.</summary>
     private static long? NeededLimitOf(Topic topic, ClusterFile rules)
     {
-        TopicPolicy? policy = rules.PolicyFor(topic);
+        TopicPolicy? policy = rules.RulesOf(topic).Policy;
         if (GatewayState.IsIn(topic))
         {
             return GatewayState.NeededBytesMax(policy);
         }
 
-        return Payers.IsState(topic) ? null : policy?.RetainBytes;
+        return rules.RulesOf(topic).IsState ? null : policy?.RetainBytes;
     }
 
     /// <summary>Returns the bytes of the owner's topics without consumers, if the share's size depends on them.</summary>

@@ -78,7 +78,7 @@ internal sealed class DiskQuotas
     public void OnStored(StreamHeader stream)
     {
         Consumers.OnStored(stream);
-        if (_cluster().EnforcedPromiseOf(stream.Topic) is null || !_store.TryFind(stream.Id, out StreamLog? log))
+        if (_cluster().RulesOf(stream.Topic).EnforcedPromise is null || !_store.TryFind(stream.Id, out StreamLog? log))
         {
             return;
         }
@@ -139,7 +139,7 @@ internal sealed class DiskQuotas
         ClusterFile cluster = _cluster();
         ShareId id = Payers.AppendOnly(stream, cluster);
         bool isFull = full.Contains(id) || (id.Kind == ShareKind.OrdererInOrder && full.Contains(Payers.AllOrders(id)));
-        return isFull && cluster.EnforcedPromiseOf(stream.Topic) is not null;
+        return isFull && cluster.RulesOf(stream.Topic).EnforcedPromise is not null;
     }
 
     /// <summary>The senders in one topic get the same reason, which is made once because that may read the index.</summary>

@@ -11,7 +11,7 @@ internal static class Payers
 
     /// <summary>U3, M2: returns the share of a stream's sender in its topic.</summary>
     public static ShareId InTopic(StreamHeader stream, ClusterFile cluster) =>
-        new(ShareKind.NeededOfSender, Sender: cluster.SenderOf(stream), Topic: stream.Topic);
+        new(ShareKind.NeededOfSender, Sender: cluster.Rules.SenderOf(stream), Topic: stream.Topic);
 
     /// <summary>U3: returns the share of a stream's sender in all such topics of the owner.</summary>
     public static ShareId Needed(StreamHeader stream, ClusterFile cluster) => AtOwner(NeededKindOf(stream.Topic), stream, cluster);
@@ -50,12 +50,6 @@ internal static class Payers
 
     public static bool IsMailbox(Topic topic) => NeededKindOf(topic) == ShareKind.NeededMail;
 
-    /// <summary>The retention of a group's or gateway's state is meant to delete only what a snapshot has replaced.</summary>
-    public static bool IsState(Topic topic) => NeededKindOf(topic) == ShareKind.NeededState;
-
-    public static bool IsBuiltInKeys(ClusterFile cluster, Topic topic) =>
-        topic == Keys && ReferenceEquals(cluster.EntryFor(topic, out _), BuiltInTopics.Keys);
-
     public static bool IsGuest(PublicKey key, Organisation owner, ClusterDirectory directory) =>
         !directory.HasNamed(owner.Name, key) && directory.OrganisationOf(key) is { } sender && sender != owner.Name;
 
@@ -64,5 +58,5 @@ internal static class Payers
         cluster.Directory.Organisations.Count > 1 && cluster.Directory.OrganisationOf(key) is null && cluster.NameOf(key) is null;
 
     private static ShareId AtOwner(ShareKind kind, StreamHeader stream, ClusterFile cluster) =>
-        new(kind, cluster.Directory.OwnerOf(stream.Topic)?.Name, cluster.SenderOf(stream));
+        new(kind, cluster.Directory.OwnerOf(stream.Topic)?.Name, cluster.Rules.SenderOf(stream));
 }

@@ -111,7 +111,7 @@ internal sealed class ShareDeletions(ClusterFile cluster, RetentionPolicies poli
     {
         Func<StreamHeader, object?>[] levels =
         [
-            stream => CountsBySender(stream) ? null : cluster.EntryFor(stream.Topic, out _)?.Name ?? "",
+            stream => CountsBySender(stream) ? null : cluster.RulesOf(stream.Topic).Entry?.Name ?? "",
             stream => CountsBySender(stream) ? Directory.OrganisationOf(stream.Publisher) : null,
             stream => CountsBySender(stream) ? stream.Publisher : null,
             stream => stream.Topic,

@@ -93,7 +93,7 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
                 $"The cluster's committee has changed (epoch {committee.Epoch.Value}), and this program is too old to follow. Upgrade it.");
         }
 
-        if (!isForAnyEpoch && cluster.WaitedFor(hello.Client) is { } organisation)
+        if (!isForAnyEpoch && cluster.Rules.WaitedFor(hello.Client) is { } organisation)
         {
             // B8: this is no refusal, so a running client goes on by itself after the confirmation.
             throw Refused(StatusCode.Unavailable, RightAdvice.WaitOf(organisation));

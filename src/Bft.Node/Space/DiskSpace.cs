@@ -116,7 +116,7 @@ internal sealed class DiskSpace
     private bool MayUseReserve(Topic topic) =>
         BuiltInTopics.IsOfConsumer(topic.Name) || BuiltInTopics.OrderedBy(topic.Name) is not null || IsDirectory(topic);
 
-    private ReserveUser UserOf(StreamHeader stream) => new(_cluster().SenderOf(stream), IsDirectory(stream.Topic));
+    private ReserveUser UserOf(StreamHeader stream) => new(_cluster().Rules.SenderOf(stream), IsDirectory(stream.Topic));
 
     /// <summary>One organisation must not use up what another needs for a purge or for its progress.</summary>
     private bool IsWithinPart(StreamHeader stream)

@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Protocol.Model;
 
 namespace Bft.Node;

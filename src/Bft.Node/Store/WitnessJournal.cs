@@ -1,4 +1,5 @@
 using Bft.Client;
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
@@ -13,7 +14,7 @@ namespace Bft.Node;
 internal sealed class WitnessJournal : IDisposable
 {
     /// <summary>Resolution of the times that certificates are stored with. Unit: milliseconds.</summary>
-    public const long ClockStep = 1000;
+    public const long ClockStep = RetentionPolicy.ClockStepMs;
 
     /// <summary>While data approaches an age limit, a crash loses at most this much of the clock, and a sixteenth of the limit.</summary>
     private const long ClockLossMaxMs = 600_000;

@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Model;
 

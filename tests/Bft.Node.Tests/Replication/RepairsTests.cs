@@ -1,4 +1,5 @@
 using System.Text;
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Node.Tests.Store;
 using Bft.Node.Tests.Support;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Bft.Configuration;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
 using Bft.Sim;

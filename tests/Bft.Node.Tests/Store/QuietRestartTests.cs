@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Protocol.Model;
 using Bft.Protocol.Tests.Support;
 using Bft.Sim;

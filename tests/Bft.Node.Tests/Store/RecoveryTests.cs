@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Membership;

@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Membership;

@@ -32,7 +32,7 @@ public sealed class CommitteeChangeBuilder(ClusterFile cluster)
     {
         ArgumentNullException.ThrowIfNull(witness);
         WitnessIndex index = cluster.WitnessOf(witness.Key) is (var follower, WitnessStanding.Follower) ? follower : FreeIndex();
-        WitnessEntry used = cluster.ListedOf(index) ?? witness with { Index = index };
+        WitnessEntry used = cluster.Rules.Witnesses.ListedOf(index) ?? witness with { Index = index };
         return _members.TryAdd(index, used) ? used : throw Invalid($"witness {index} is named twice.");
     }
 

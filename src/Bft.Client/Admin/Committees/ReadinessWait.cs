@@ -60,7 +60,7 @@ internal sealed class ReadinessWait(CommitteeAdmin admin, CommitteeStatus state,
     private async Task<Readiness> AskAsync(IEnumerable<CommitteeMember> members)
     {
         CommitteeAnswer[] answers = await Task.WhenAll(members.Select(member =>
-            admin.AskAsync(state.Cluster.EntryOf(member), new ReportRequest(proposal), cancellationToken))).ConfigureAwait(false);
+            admin.AskAsync(state.Cluster.Rules.Witnesses.EntryOf(member), new ReportRequest(proposal), cancellationToken))).ConfigureAwait(false);
         foreach (CommitteeAnswer answer in answers)
         {
             if (answer.Report?.StoredBatches > _answers.GetValueOrDefault(answer.Witness.Index)?.Report?.StoredBatches)

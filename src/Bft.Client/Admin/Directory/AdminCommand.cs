@@ -132,12 +132,12 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         if (!(host.Settings.PromiseOf(topic)?.Seconds >= wanted.Promise.Seconds))
         {
             await PublishAsync([await consents.CollectAsync(wanted).ConfigureAwait(false)]).ConfigureAwait(false);
-            TopicPromise fromOpen = wanted with { Promise = wanted.Promise with { FirstCounter = host.Settings.FirstOpenCounter(topic) } };
+            TopicPromise fromOpen = wanted with { Promise = wanted.Promise with { FirstCounter = host.Settings.RulesOf(topic).FirstOpenCounter } };
             await PublishAsync([await consents.CollectAsync(fromOpen).ConfigureAwait(false)]).ConfigureAwait(false);
         }
 
         // Only consents of 0.4.0 and lost disks put the counter above the closing.
-        ulong open = host.Settings.FirstOpenCounter(topic);
+        ulong open = host.Settings.RulesOf(topic).FirstOpenCounter;
         ulong first = host.Settings.PromiseOf(topic)?.FirstCounter ?? 0;
         if (first > open && first > host.Settings.Committee.CounterAt(host.ClockMs + ClosingAheadMaxMs))
         {

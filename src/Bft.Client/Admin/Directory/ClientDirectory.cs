@@ -185,7 +185,7 @@ public sealed class ClientDirectory
         DirectoryEdit edit = await EditAsync(cancellationToken).ConfigureAwait(false);
         ClusterDirectory[] earlier = discardLost ? [] : [.. CopiesSinceConfirmation(edit.Organisation.Name)];
         bool hasRecords = edit.Cluster.Directory.EntriesOf(edit.Organisation.Name) is { Records.Count: > 0 };
-        if (earlier is [] && hasRecords && !discardLost && edit.Cluster.IsWaiting(edit.Organisation.Name))
+        if (earlier is [] && hasRecords && !discardLost && edit.Cluster.Rules.IsWaiting(edit.Organisation.Name))
         {
             throw new DirectoryException(
                 "This identity has no copy of the directory from before the restore, so it cannot tell what is lost. Use the "

@@ -9,7 +9,7 @@ internal static class DirectoryLookups
 {
     public static bool HasDirectory(this BftClient client) => client.Committees.Directory!.IsUsed;
 
-    public static IEnumerable<PublicKey> FormerKeys(this BftClient client) => client.Cluster.FormerKeysOf(client.Identity);
+    public static IEnumerable<PublicKey> FormerKeys(this BftClient client) => client.Cluster.Rules.Clients.FormerKeysOf(client.Identity);
 
     /// <summary>Names the sender against whose share of this client's memory or disk a key's messages count.</summary>
     public static string SenderOf(this BftClient client, PublicKey key) =>
@@ -36,7 +36,7 @@ internal static class DirectoryLookups
 
     /// <summary>Returns the folder of the client's key, or the one that it has used before a rotation.</summary>
     public static string OwnFolder(this BftClient client, Func<PublicKey, string> pathOf) =>
-        client.Cluster.FolderOf(client.Identity, pathOf);
+        client.Cluster.Rules.Clients.FolderOf(client.Identity, pathOf);
 
     /// <summary>Returns a topic's last purge, without its streams, or null if there was none.</summary>
     public static TopicPurged? LastPurgeOf(this BftClient client, Topic topic) =>

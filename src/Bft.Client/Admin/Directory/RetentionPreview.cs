@@ -50,14 +50,14 @@ internal sealed class RetentionPreview(BftClient client, DirectoryEdit edit)
     /// <summary>B8: nothing has been deleted since a restore, but a built-in retention cannot have been another.</summary>
     private TopicPolicy? PolicyBefore(Topic topic)
     {
-        After.EntryFor(topic, out PolicySource source);
-        bool hasWaited = edit.Confirmed is not null && source != PolicySource.BuiltIn && edit.Cluster.WaitingOwnerOf(topic) is not null;
+        PolicySource source = After.RulesOf(topic).Source;
+        bool hasWaited = edit.Confirmed is not null && source != PolicySource.BuiltIn && edit.Cluster.RulesOf(topic).WaitingOwner is not null;
         return hasWaited ? null : edit.Cluster.PolicyFor(topic);
     }
 
     private bool IsShortened(Topic topic)
     {
-        if (After.PolicyFor(topic) is not { } after || After.EnforcedPromiseOf(topic) is { Age: null })
+        if (After.PolicyFor(topic) is not { } after || After.RulesOf(topic).EnforcedPromise is { Age: null })
         {
             return false;
         }
@@ -100,7 +100,7 @@ internal sealed class RetentionPreview(BftClient client, DirectoryEdit edit)
     /// <summary>U2: a message is finished only if all consumers have worked, and a group that has done so has its progress.</summary>
     private async Task<bool> HaveWorkedAsync(IEnumerable<string> consumers, CancellationToken cancellationToken)
     {
-        foreach (string group in consumers.Where(TopicConsumers.IsGroup).Where(group => After.MayList(new Topic(group), edit.Admin)))
+        foreach (string group in consumers.Where(TopicConsumers.IsGroup).Where(group => After.RulesOf(new Topic(group)).MayList(edit.Admin)))
         {
             TopicPage page = await client.GetTopicsAsync(group, null, 1, cancellationToken).ConfigureAwait(false);
             if (!page.Topics.Any(one => one.Topic.Name == group))

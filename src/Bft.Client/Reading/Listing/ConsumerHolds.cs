@@ -43,10 +43,10 @@ public static class ConsumerHolds
     {
         ArgumentNullException.ThrowIfNull(client);
         List<ConsumerHold> holds = [];
-        foreach (string consumer in client.Cluster.PolicyFor(topic)?.UntilDone ?? [])
+        foreach (string consumer in client.Cluster.RulesOf(topic).Consumers)
         {
-            Topic? parked = client.Cluster.HasConsumer(consumer) ? new Topic(BuiltInTopics.ParkedOf(topic.Name, consumer)) : null;
-            StreamFigures[] copies = parked is { } own && client.Cluster.MayList(own, client.Identity)
+            Topic? parked = client.Cluster.Rules.HasConsumer(consumer) ? new Topic(BuiltInTopics.ParkedOf(topic.Name, consumer)) : null;
+            StreamFigures[] copies = parked is { } own && client.Cluster.RulesOf(own).MayList(client.Identity)
                 ? await ListAsync(own, consumer).ConfigureAwait(false)
                 : [];
             holds.Add(new ConsumerHold(consumer, await ListAsync(topic, consumer).ConfigureAwait(false))
@@ -65,19 +65,19 @@ public static class ConsumerHolds
     internal static bool IsKeptFor(this BftClient client, Topic topic, string? consumer) =>
         client.Cluster.PolicyFor(topic)?.UntilDone.Contains(consumer, StringComparer.Ordinal) == true;
 
-    /// <inheritdoc cref="ClusterFile.WhyAtRisk"/>
+    /// <inheritdoc cref="ConsumerAdvice.WhyAtRisk"/>
     internal static string? WhyAtRisk(this BftClient client, Topic topic, string consumer, IReadOnlyList<string>? subjects = null) =>
-        client.Cluster.WhyAtRisk(topic, consumer, subjects);
+        client.Cluster.RulesOf(topic).WhyAtRisk(consumer, subjects);
 
     /// <summary>U1: returns the patterns that the owner has given a group, none for all jobs, or null if it is not named.</summary>
     internal static IReadOnlyList<string>? NamedSubjectsOf(this BftClient client, Topic topic, string consumer) =>
         client.IsKeptFor(topic, consumer)
-            ? [.. client.Cluster.SubjectsIn(topic).Where(one => one.Consumer == consumer).Select(one => one.Pattern)]
+            ? [.. client.Cluster.RulesOf(topic).Subjects.Where(one => one.Consumer == consumer).Select(one => one.Pattern)]
             : null;
 
-    /// <inheritdoc cref="ConsumerRules.HowToKeepFor"/>
+    /// <inheritdoc cref="ConsumerAdvice.HowToKeepFor"/>
     internal static string HowToKeepFor(this BftClient client, Topic topic, string consumer, IReadOnlyList<string> subjects) =>
-        client.Cluster.HowToKeepFor(topic, consumer, subjects);
+        client.Cluster.RulesOf(topic).HowToKeepFor(consumer, subjects);
 
     /// <summary>U2: tells the witnesses that a consumer needs nothing below these slots.</summary>
     internal static async Task ReportDoneAsync(
@@ -106,7 +106,7 @@ public static class ConsumerHolds
         ClusterDirectory directory = client.Cluster.Directory;
         bool mayHaveCopies = !BuiltInTopics.Includes(topic.Name)
             && directory.EntriesOf(directory.OwnerOf(topic)?.Name)?.HasEverHeld(topic.Name) == true;
-        return mayHaveCopies && client.Cluster.HasConsumer(consumer) && client.Cluster.ActsFor(consumer, client.Identity)
+        return mayHaveCopies && client.Cluster.Rules.HasConsumer(consumer) && client.Cluster.Rules.ActsFor(consumer, client.Identity)
             ? new Topic(BuiltInTopics.ParkedOf(topic.Name, consumer))
             : null;
     }

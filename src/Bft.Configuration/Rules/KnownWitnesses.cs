@@ -17,34 +17,9 @@ public enum WitnessStanding
     Leaver,
 }
 
-// The witnesses after changes of committee. cluster.yaml lists the first ones, and the chain names the later ones.
-public sealed partial class ClusterFile
+/// <summary>The witnesses after changes of committee. cluster.yaml lists the first ones, and the chain names the later ones.</summary>
+internal sealed class KnownWitnesses(ClusterFile file, Committee committee)
 {
-    /// <summary>The name of the file beside cluster.yaml that holds the changes of committee, if there were any.</summary>
-    public const string ChainFileName = "committee.bft";
-
-    /// <summary>The entries under <c>followers</c>. One that has joined the committee still gives that member's address.</summary>
-    public IReadOnlyList<WitnessEntry> Followers { get; internal init; } = [];
-
-    /// <summary>The entries under <c>witnesses</c>, which are the committee of epoch 0.</summary>
-    internal IReadOnlyList<WitnessEntry> FirstWitnesses { get; }
-
-    /// <summary>Returns these settings with a later committee of the same cluster.</summary>
-    /// <exception cref="ArgumentException">The committee belongs to another cluster.</exception>
-    public ClusterFile With(Committee committee)
-    {
-        ArgumentNullException.ThrowIfNull(committee);
-        if (committee.Cluster != Committee.Cluster)
-        {
-            throw new ArgumentException("The committee belongs to another cluster.", nameof(committee));
-        }
-
-        ClusterFile later = (ClusterFile)MemberwiseClone();
-        later.Committee = committee;
-        later.Witnesses = [.. committee.Members.Select(member => later.EntryOf(member)!)];
-        return later;
-    }
-
     /// <summary>Returns where to reach a member, a follower or a former member, or null if the index is unknown.</summary>
     /// <remarks>
     /// The address, pins and socket come from the witness's entry in cluster.yaml, whatever key it has by now. Only a
@@ -55,9 +30,9 @@ public sealed partial class ClusterFile
         : ListedOf(witness);
 
     /// <summary>Returns where to reach a member of a change, which may be a proposed one.</summary>
-    internal WitnessEntry EntryOf(CommitteeMember member)
+    public WitnessEntry EntryOf(CommitteeMember member)
     {
-        if (ListedOf(member.Index) is { } listed && (listed.Key == member.Key || Committee.HasUsed(member.Index)))
+        if (ListedOf(member.Index) is { } listed && (listed.Key == member.Key || committee.HasUsed(member.Index)))
         {
             return listed with { Key = member.Key };
         }
@@ -69,14 +44,14 @@ public sealed partial class ClusterFile
 
     /// <summary>Returns the entry of cluster.yaml that applies to a witness, or null if it has none.</summary>
     /// <remarks>A first witness can also be listed under <c>followers</c> with a later key, and that entry then applies.</remarks>
-    internal WitnessEntry? ListedOf(WitnessIndex witness) =>
-        Followers.FirstOrDefault(entry => entry.Index == witness && (Committee.IndexEverOf(entry.Key) == witness || IsFollowing(entry)))
-        ?? FirstWitnesses.ElementAtOrDefault(witness.Value);
+    public WitnessEntry? ListedOf(WitnessIndex witness) =>
+        file.Followers.FirstOrDefault(entry => entry.Index == witness && (committee.IndexEverOf(entry.Key) == witness || IsFollowing(entry)))
+        ?? file.FirstWitnesses.ElementAtOrDefault(witness.Value);
 
     /// <summary>Returns the last change that names a witness, or null if no change does.</summary>
-    internal (CommitteeMember Member, Epoch Epoch)? RecordedOf(WitnessIndex witness)
+    public (CommitteeMember Member, Epoch Epoch)? RecordedOf(WitnessIndex witness)
     {
-        Committee? last = Committee;
+        Committee? last = committee;
         while (last is not null && (!last.Set.Contains(witness) || last.Change is { IsRestore: true }))
         {
             last = last.Previous;
@@ -87,19 +62,19 @@ public sealed partial class ClusterFile
 
     /// <summary>Returns the index and standing of the witness with this key, or null if the key is retired or unknown.</summary>
     public (WitnessIndex Index, WitnessStanding Standing)? WitnessOf(PublicKey key) =>
-        Committee.IndexOf(key) is { } member ? (member, WitnessStanding.Member)
-        : Committee.Previous?.IndexOf(key) is { } leaver && !Committee.Set.Contains(leaver) ? (leaver, WitnessStanding.Leaver)
-        : Followers.FirstOrDefault(entry => entry.Key == key && IsFollowing(entry)) is { } follower ? (follower.Index, WitnessStanding.Follower)
+        committee.IndexOf(key) is { } member ? (member, WitnessStanding.Member)
+        : committee.Previous?.IndexOf(key) is { } leaver && !committee.Set.Contains(leaver) ? (leaver, WitnessStanding.Leaver)
+        : file.Followers.FirstOrDefault(entry => entry.Key == key && IsFollowing(entry)) is { } follower ? (follower.Index, WitnessStanding.Follower)
         : null;
 
     /// <summary>Returns the standing of the witness with this index, or null if it has none.</summary>
     public WitnessStanding? StandingOf(WitnessIndex witness) =>
-        Committee.Set.Contains(witness) ? WitnessStanding.Member
-        : Committee.Previous?.Set.Contains(witness) == true ? WitnessStanding.Leaver
-        : Followers.Any(entry => entry.Index == witness && IsFollowing(entry)) ? WitnessStanding.Follower
+        committee.Set.Contains(witness) ? WitnessStanding.Member
+        : committee.Previous?.Set.Contains(witness) == true ? WitnessStanding.Leaver
+        : file.Followers.Any(entry => entry.Index == witness && IsFollowing(entry)) ? WitnessStanding.Follower
         : null;
 
     /// <summary>A forgotten entry must not let a retired key or a removed witness read on.</summary>
     private bool IsFollowing(WitnessEntry entry) =>
-        Committee.IndexEverOf(entry.Key) is null && !Committee.HasUsed(entry.Index);
+        committee.IndexEverOf(entry.Key) is null && !committee.HasUsed(entry.Index);
 }

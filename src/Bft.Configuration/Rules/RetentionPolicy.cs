@@ -1,11 +1,14 @@
 using Bft.Crypto;
 using Bft.Protocol.Model;
 
-namespace Bft.Node;
+namespace Bft.Configuration;
 
 /// <summary>S2: how long a witness keeps what is certified in a topic. A node's own choice: witnesses may differ.</summary>
 internal sealed record RetentionPolicy
 {
+    /// <summary>A witness stores the time of a batch in steps of this size.</summary>
+    public const long ClockStepMs = 1000;
+
     /// <summary>Keeps everything.</summary>
     public static RetentionPolicy KeepAll { get; } = new();
 
@@ -30,12 +33,6 @@ internal sealed record RetentionPolicy
     /// <summary>Whether anything is ever deleted under this policy.</summary>
     internal bool MayDelete => IsPromised ? Age is not null : this != KeepAll;
 
-    internal bool IsNeeded(StreamLog log, Sequence end) =>
-#if PLANTED
-        !Planted.Is("retention-ignores-consumers") &&
-#endif
-        Consumers.Count > 0 && end > log.NeededFrom(Consumers);
-
     /// <summary>A1: returns this policy, with all that a promise adds to it.</summary>
     internal RetentionPolicy Keeping(AppendOnlyPromise? promise)
     {
@@ -45,7 +42,7 @@ internal sealed record RetentionPolicy
         }
 
         // A batch can be newer than its stored time by a step of the clock.
-        TimeSpan? promised = promise.Age + TimeSpan.FromMilliseconds(WitnessJournal.ClockStep);
+        TimeSpan? promised = promise.Age + TimeSpan.FromMilliseconds(ClockStepMs);
         TimeSpan? age = Age is null || Age > promised ? Age : promised;
 
         // History goes only after its bodies. An age that can never apply would make an idle witness record its clock for ever.
@@ -57,7 +54,3 @@ internal sealed record RetentionPolicy
 /// <param name="Bytes">The most bytes, or null for any number.</param>
 /// <param name="Only">The publishers whose streams are counted and deleted, or null for all.</param>
 internal sealed record ByteLimit(long? Bytes, IReadOnlySet<PublicKey>? Only = null);
-
-/// <summary>D8: applies the limits that span topics, and returns the streams that it may have shortened.</summary>
-/// <remarks>It is given a function that tells whether a stream's oldest range may go.</remarks>
-internal delegate List<DeletionPlan> SharedRetention(Func<DeletionPlan, bool> mayDelete);
