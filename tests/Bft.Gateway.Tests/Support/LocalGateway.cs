@@ -92,7 +92,7 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
         await UntilAsync(() => _running.IsCompleted || Starts().Count > starts);
         await (_running.IsCompleted ? _running : Task.CompletedTask);
         GroupCollection addresses = Starts()[^1].Groups;
-        MqttPort = int.Parse(addresses["mqtt"].Value, CultureInfo.InvariantCulture);
+        MqttPort = addresses["mqtt"].Success ? int.Parse(addresses["mqtt"].Value, CultureInfo.InvariantCulture) : 0;
         AmqpPort = addresses["amqp"].Success ? int.Parse(addresses["amqp"].Value, CultureInfo.InvariantCulture) : 0;
         Http = new HttpClient(new SocketsHttpHandler { UseProxy = false, MaxResponseDrainSize = 0 })
         {
@@ -100,7 +100,7 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
         };
 
         MatchCollection Starts() => Regex.Matches(
-            Log, @"(?:ready|Listening) on (?<http>\S+) and mqtts?://127.0.0.1:(?<mqtt>\d+)( and amqps?://127.0.0.1:(?<amqp>\d+))?");
+            Log, @"(?:ready|Listening) on (?<http>[^\s,]+)( and mqtts?://127.0.0.1:(?<mqtt>\d+))?( and amqps?://127.0.0.1:(?<amqp>\d+))?");
     }
 
     public async Task StopAsync()
