@@ -1,8 +1,10 @@
+using System.Text;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Wire.Frames;
 using Cursor = Bft.Protocol.Receiving.Cursor;
 
 namespace Bft.Client;
@@ -13,8 +15,11 @@ namespace Bft.Client;
 /// the process share it. They are dialled with the first call, and again whenever they break. A publisher uses one call
 /// at each witness and a subscription one or two; by default a witness allows a key 128.
 /// </remarks>
-public sealed partial class BftClient : IBftClient
+public sealed class BftClient : IBftClient
 {
+    /// <summary>The largest page of <see cref="GetTopicsAsync"/>.</summary>
+    public const int TopicsPerPageMax = 1000;
+
     private readonly BftClientOptions _options;
     private readonly Ed25519Signer? _ownKey;
     private readonly CommitteeTracker _committees;
@@ -31,6 +36,7 @@ public sealed partial class BftClient : IBftClient
         _options = options;
         _ownKey = options.LoadKey();
         _committees = new CommitteeTracker(options, options.Identity ?? _ownKey!);
+        OwnBatches = new OwnBatches(() => Time.MonotonicMs);
         RemovedJournals = new RemovedJournals(this);
         _committees.Directory = new DirectoryFollower(this, _disposed.Token);
         _watching = options.WatchedClusterFile is { } path
@@ -91,7 +97,16 @@ public sealed partial class BftClient : IBftClient
 
     internal RemovedJournals RemovedJournals { get; }
 
-    private Committee Committee => Cluster.Committee;
+    internal OwnBatches OwnBatches { get; }
+
+    internal HistoryQueries History => new(new HistoryHost(this));
+
+    internal RoomRefusals RoomRefusals => _committees.RoomRefusals;
+
+    internal TimeProvider Time => _options.Time;
+
+    /// <summary>Is cancelled when the client's disposal begins.</summary>
+    internal CancellationToken Disposed => _disposed.Token;
 
     /// <summary>Creates a client. It dials no witness until the first call.</summary>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
@@ -138,7 +153,7 @@ public sealed partial class BftClient : IBftClient
         // The journal is read and checked on another thread.
         return Task.Run(
             async () => await MayTryAsync(cluster => cluster.MayPublish(topic, Identity), cancellationToken).ConfigureAwait(false)
-                ? await OpenAsync(topic, chosen).ConfigureAwait(false)
+                ? await KeepAsync(PublisherFactory.Open(this, topic, chosen)).ConfigureAwait(false)
                 : throw Refusal(),
             cancellationToken);
 
@@ -151,41 +166,66 @@ public sealed partial class BftClient : IBftClient
     public async Task<Subscription> SubscribeAsync(Topic topic, SubscriptionOptions? options = null, CancellationToken cancellationToken = default)
     {
         SubscriptionOptions chosen = options ?? SubscriptionOptions.Default;
-        ThrowIfIllegal(chosen.WhyIllegal(), nameof(options));
-        await RequireReadableAsync(topic, cancellationToken, chosen.StartAt, chosen.Until, chosen.KnownEnd).ConfigureAwait(false);
-        ObjectDisposedException.ThrowIf(_isDisposed, this);
-        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed.Token);
-        CursorFile? cursor = chosen.CursorName is { } name ? await Task.Run(() => Cursors.Open(topic, name, chosen.ToFilter()), cancellationToken).ConfigureAwait(false) : null;
-        Subscription opened;
-        try
-        {
-            CursorStore? saved = cursor is { Store.IsNew: false } ? cursor.Store : null;
-            SavedCursors.RequireSameKind(saved, topic, chosen);
-            if (cursor is { Store.IsNew: true })
-            {
-                Cursor end = await Cursors.AcceptEarlierGapsAsync(cursor.Store, topic, chosen, either.Token).ConfigureAwait(false);
-                chosen = chosen with { EndWhenBegun = end };
-            }
-
-            // The application has not asked for the directory's calls, so it does not hear of them.
-            Action<ClientNotice> notify = topic != ClusterDirectory.Topic ? Notify : notice =>
-                NotifyIf(notice is EvidenceSeen, notice);
-            opened = chosen.Ordered
-                ? await OrderedLoop.SubscribeAsync(this, topic, chosen, cursor, Forget, either.Token).ConfigureAwait(false)
-                : await SubscriptionFactory.SubscribeAsync(
-                    _committees, topic, await History.ResolveAsync(topic, chosen, saved, either.Token).ConfigureAwait(false),
-                    cursor, notify, Forget, either.Token).ConfigureAwait(false);
-        }
-        catch (Exception failure)
-        {
-            cursor?.Dispose();
-            cancellationToken.ThrowIfCancellationRequested();
-            ObjectDisposedException.ThrowIf(failure is OperationCanceledException, this);
-            throw;
-        }
-
-        return await KeepAsync(opened).ConfigureAwait(false);
+        TopicReader reader = await TopicReader.OpenAsync(this, topic, chosen, cancellationToken).ConfigureAwait(false);
+        return new Subscription(reader, chosen, NotifierFor(topic));
     }
+
+    /// <summary>Returns a page of the topics that have messages and that this key may read.</summary>
+    /// <param name="prefix">Lists only names that start with this text.</param>
+    /// <param name="after">Lists only names after this one. Pass the previous page's <see cref="TopicPage.Next"/>.</param>
+    /// <param name="limit">The most topics on the page, from 1 to 1,000.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
+    public async Task<TopicPage> GetTopicsAsync(
+        string prefix = "", string? after = null, int limit = 100, CancellationToken cancellationToken = default) =>
+        await History.GetTopicsAsync(PageQuery(prefix, after, limit), cancellationToken).ConfigureAwait(false);
+
+    /// <summary>Returns a full page of the topics that got a message within a time.</summary>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public Task<TopicPage> GetRecentTopicsAsync(string prefix, string? after, TimeSpan within, CancellationToken cancellationToken)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(within, TimeSpan.Zero);
+        QueryFrame query = PageQuery(prefix, after, TopicsPerPageMax) with { SinceMs = (long)within.TotalMilliseconds };
+        return History.GetTopicsAsync(query, cancellationToken);
+    }
+
+    /// <summary>Returns each stream of a topic, with the messages that lie ahead of a reader. That is the reader's lag.</summary>
+    /// <param name="topic">The topic.</param>
+    /// <param name="from">The reader's positions, or null to count all messages that are kept.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="SubscriptionRefusedException">The client may not read the topic.</exception>
+    /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
+    public async Task<IReadOnlyList<StreamInfo>> GetStreamsAsync(Topic topic, Cursor? from = null, CancellationToken cancellationToken = default)
+    {
+        await RequireReadableAsync(topic, cancellationToken, from).ConfigureAwait(false);
+        if (Cluster.OrderOf(topic) is { } order && from?.Positions.TryGetValue(new StreamId(order), out Protocol.Receiving.CursorPosition at) == true)
+        {
+            from = await Orders.ToStreamsAsync(topic, at, cancellationToken).ConfigureAwait(false);
+        }
+
+        return await History.GetStreamsAsync(from ?? new Cursor(topic), cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Returns the present end of each stream of a topic.</summary>
+    /// <remarks>
+    /// It asks all witnesses, and waits until n − f have answered. If one shows more than the others, the client reads
+    /// that and hands it to them. The end includes it then, or an <see cref="EndUnconfirmed"/> notice says that it does
+    /// not. The end includes what this client has published. Another's message of a moment ago may lie beyond it.
+    /// </remarks>
+    /// <exception cref="EndNotReachedException">The topic goes on, and too few witnesses take its last batches.</exception>
+    /// <exception cref="SubscriptionException">The client may not read the topic.</exception>
+    public async Task<Cursor> GetHeadAsync(Topic topic, CancellationToken cancellationToken = default) =>
+        (await History.FindEndAsync(topic, SubscriptionOptions.Default, cancellationToken).ConfigureAwait(false)).Positions;
+
+    /// <summary>Returns an end of a topic that includes every batch which n − f witnesses stored before the call.</summary>
+    /// <remarks>
+    /// Those are all that a subscription with <see cref="SubscriptionOptions.RequireQuorum"/> has delivered. The call waits
+    /// for as long as fewer than n − f witnesses answer. The other f can neither delay it nor make the end too short.
+    /// </remarks>
+    /// <exception cref="SubscriptionException">The client may not read the topic.</exception>
+    public async Task<Cursor> GetQuorumHeadAsync(Topic topic, CancellationToken cancellationToken = default) =>
+        (await History.FindQuorumEndAsync(topic, cancellationToken).ConfigureAwait(false)).Positions;
 
     /// <inheritdoc/>
     public Task<WitnessHealth[]> GetStatusAsync(CancellationToken cancellationToken = default) =>
@@ -209,7 +249,7 @@ public sealed partial class BftClient : IBftClient
             ClusterFile cluster = Cluster;
             CommitteeAnswer[] answers = await CommitteeAnswer.AskAllAsync(
                 _committees, cluster, new ReportRequest(proposal), cancellationToken).ConfigureAwait(false);
-            if (Committee.Epoch == cluster.Committee.Epoch)
+            if (Cluster.Committee.Epoch == cluster.Committee.Epoch)
             {
                 return CommitteeAnswer.SurveyOf(cluster.Committee, answers);
             }
@@ -247,7 +287,7 @@ public sealed partial class BftClient : IBftClient
         await closing.ConfigureAwait(false);
     }
 
-    private static void ThrowIfIllegal(string? reason, string name)
+    internal static void ThrowIfIllegal(string? reason, string name)
     {
         if (reason is not null)
         {
@@ -271,8 +311,6 @@ public sealed partial class BftClient : IBftClient
         }
     }
 
-    private void NotifyIf(bool isWanted, ClientNotice notice) => (isWanted ? _options.OnNotice : null)?.Invoke(notice);
-
     internal async ValueTask RequireReadableAsync(Topic topic, CancellationToken cancellationToken, params Cursor?[] positions)
     {
         ThrowIfIllegal(Array.Exists(positions, at => at is not null && at.Topic != topic) ? "The positions belong to another topic." : null, nameof(topic));
@@ -287,57 +325,8 @@ public sealed partial class BftClient : IBftClient
         }
     }
 
-    private Task<Publisher> OpenAsync(Topic topic, PublisherOptions options)
-    {
-        string? journal = options.KeepJournal && _options.DataFolder is { } folder ? DataFolders.JournalOf(folder, Committee.Cluster, Identity, topic) : null;
-        StreamHeader own = new(Committee.Cluster, Identity, topic, default);
-        PublisherFolder? kept = journal is not null
-            ? PublisherFolder.TryOpenFor(journal, own, trouble => Notify(new JournalTrouble(topic, trouble)))
-            : null;
-        MemoryShare memory = JoinMemory();
-        (ClusterLimits limits, options) = WithinRates(options);
-        BatchFiller filler = new(limits, options, memory);
-        CommitteeView first = _committees.Current;
-        StreamReuse reuse = !options.ReuseStreams ? StreamReuse.None : journal is null ? StreamReuse.Allowed : StreamReuse.Overlapping;
-        PublisherLoop loop = new(first.Committee, first.Session.Signer, topic, filler, kept?.Journal, Notify, reuse)
-        {
-            OwnBatches = _ownBatches,
-            MayBePurged = this.HasDirectory,
-            OnCertified = _committees.CountBatch,
-        };
-        memory.OnTurn = loop.Wake;
-        Link(first);
-        return KeepAsync(new Publisher(topic, options, filler, loop, kept, Forget, ending => loop.RunLinksAsync(_committees, first, Link, ending)));
-
-        void Link(CommitteeView view)
-        {
-            loop.StallCheck = new StallCheck(view.Committee, topic, () => GetStatusAsync(_disposed.Token), Notify);
-            loop.Links = [.. view.Connections.Select(connection => new PublisherLink(
-                connection, view.Session, loop, new SendQueue(options.SendQueueBytesMax, memory), Notify, witness => Notify(new ClockAhead(witness, topic))))];
-        }
-    }
-
-    /// <summary>
-    /// No batch is worth much more than a tenth of a second of what witnesses take of this key, or of all: each is paid for before the next one passes, and a full one might be worth minutes.
-    /// </summary>
-    private (ClusterLimits Limits, PublisherOptions Options) WithinRates(PublisherOptions options)
-    {
-        const int BytesMin = 16 * 1024; // a batch is charged 4 KiB beside its bytes
-        ClientEntry? own = Cluster.ClientOf(Identity);
-        Organisation? home = Cluster.Directory.Ownership.Named(own?.Organisation);
-        SharingPolicy all = new()
-        {
-            MessagesPerSecond = new[] { Cluster.Sharing.MessagesPerSecond, home?.MessagesPerSecond }.Min(),
-            BytesPerSecond = new[] { Cluster.Sharing.BytesPerSecond, home?.BytesPerSecond }.Min(),
-        };
-        long messages = Math.Min(own?.MessagesPerSecond ?? long.MaxValue, all.MessagesPerSecond ?? long.MaxValue) / 10;
-        long bytes = Math.Min(own?.BytesPerSecond ?? long.MaxValue, all.BytesPerSecond ?? long.MaxValue) / 10;
-        return (
-            Committee.Limits with { MessageCountMax = (int)Math.Clamp(messages, 1, Committee.Limits.MessageCountMax) },
-            options with { BatchBytesTarget = (int)Math.Min(options.BatchBytesTarget, Math.Max(bytes, BytesMin)) });
-    }
-
-    private async Task<T> KeepAsync<T>(T opened)
+    /// <summary>The client disposes what it keeps, unless that has called <see cref="Forget"/>.</summary>
+    internal async Task<T> KeepAsync<T>(T opened)
         where T : IAsyncDisposable
     {
         lock (_gate)
@@ -354,7 +343,7 @@ public sealed partial class BftClient : IBftClient
         throw new ObjectDisposedException(nameof(BftClient));
     }
 
-    private void Forget(IAsyncDisposable disposed)
+    internal void Forget(IAsyncDisposable disposed)
     {
         lock (_gate)
         {
@@ -367,7 +356,74 @@ public sealed partial class BftClient : IBftClient
         }
     }
 
-    internal RoomRefusals RoomRefusals => _committees.RoomRefusals;
-
     internal void Notify(ClientNotice notice) => _options.OnNotice?.Invoke(notice);
+
+    /// <summary>The application has not asked for the directory's calls, so it hears only of the evidence that they bring.</summary>
+    internal Action<ClientNotice> NotifierFor(Topic topic) => topic != ClusterDirectory.Topic ? Notify : NotifyOfEvidence;
+
+    /// <summary>Makes a call that also ends, with <see cref="ObjectDisposedException"/>, when the client is disposed.</summary>
+    internal async Task<T> UnlessDisposedAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)
+    {
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed.Token);
+        try
+        {
+            return await call(either.Token).ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            ObjectDisposedException.ThrowIf(failure is OperationCanceledException, this);
+            throw;
+        }
+    }
+
+    /// <summary>Returns the positions that options name as the start, or null for the beginning.</summary>
+    internal async Task<Cursor?> FindStartAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken)
+    {
+        ThrowIfIllegal(options.WhyIllegal(), nameof(options));
+        await RequireReadableAsync(topic, cancellationToken, options.StartAt).ConfigureAwait(false);
+        if (options.Ordered)
+        {
+            Subscription ordered = await SubscribeAsync(topic, options with { CursorName = null }, cancellationToken).ConfigureAwait(false);
+            await ordered.DisposeAsync().ConfigureAwait(false);
+            return ordered.Start;
+        }
+
+        return options.From == StartFrom.Latest
+            ? await GetHeadAsync(topic, cancellationToken).ConfigureAwait(false)
+            : (await History.ResolveAsync(topic, options with { UntilEnd = false }, saved: null, cancellationToken).ConfigureAwait(false))
+                .Options.StartAt;
+    }
+
+    internal Task<Listings> ListAsync(QueryFrame query, CancellationToken cancellationToken) =>
+        ListAsync(query, () => { }, cancellationToken);
+
+    /// <param name="query">The query.</param>
+    /// <param name="beforeAsking">Is called for each committee that is asked.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    internal Task<Listings> ListAsync(QueryFrame query, Action beforeAsking, CancellationToken cancellationToken) =>
+        _committees.AskAsync(async view =>
+        {
+            beforeAsking();
+            ListingCalls calls = new(view.Connections, view.Session, view.Committee.Size);
+            return new Listings(view.Committee.Size, await calls.AskAsync(query, cancellationToken).ConfigureAwait(false));
+        });
+
+    private static QueryFrame PageQuery(string prefix, string? after, int limit)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(limit, 1);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(limit, TopicsPerPageMax);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(Encoding.UTF8.GetByteCount(prefix), Topic.LengthMax, nameof(prefix));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(Encoding.UTF8.GetByteCount(after ?? ""), Topic.LengthMax, nameof(after));
+        return new QueryFrame { Prefix = prefix, After = after ?? "", Limit = limit };
+    }
+
+    private void NotifyOfEvidence(ClientNotice notice)
+    {
+        if (notice is EvidenceSeen)
+        {
+            Notify(notice);
+        }
+    }
 }

@@ -58,6 +58,9 @@ public sealed record BftClientOptions
     /// <remarks>It is called on any thread, and must not block or throw.</remarks>
     public Action<ClientNotice>? OnNotice { get; init; }
 
+    /// <summary>The source of all time for the client, which tests replace.</summary>
+    internal TimeProvider Time { get; init; } = TimeProvider.System;
+
     internal string? DataFolder => DataDirectory ?? (KeyFile is null ? null : Path.GetDirectoryName(Path.GetFullPath(KeyFile)));
 
     /// <summary>Reads cluster.yaml and returns default options. Use <c>with</c> to change some.</summary>

@@ -91,6 +91,8 @@ public sealed record SlotsSkipped(StreamId Stream, Sequence First, Sequence Floo
 
     /// <summary>Whether the batches still exist, but have dead letters of a topic that this client may not read.</summary>
     public bool IsWithheld { get; init; }
+
+    internal static SlotsSkipped Withheld(Slot batch) => new(batch.Stream, batch.Sequence, batch.Sequence.Following) { IsWithheld = true };
 }
 
 /// <summary>The client found proof that a witness or publisher is faulty. Save it and tell the operators.</summary>

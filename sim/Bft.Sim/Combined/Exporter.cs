@@ -122,7 +122,7 @@ internal sealed class Exporter(SimulatedCluster cluster, int id, string name) : 
                 return await ReadInOrderAsync(new CharterChain(order, cluster.Scheme), options, onBatch).ConfigureAwait(false);
             }
 
-            options = await new HistoryQueries(client).ResolveAsync(topic, options, saved: null, CancellationToken.None).ConfigureAwait(false);
+            options = (await new HistoryQueries(client).ResolveAsync(topic, options, saved: null, CancellationToken.None).ConfigureAwait(false)).Options;
             await client.ReadAsync(topic, options, onBatch, CancellationToken.None).ConfigureAwait(false);
             return options.Until!;
         }

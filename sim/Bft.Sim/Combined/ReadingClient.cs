@@ -94,7 +94,7 @@ internal abstract class ReadingClient(SimulatedCluster cluster, int id, string n
 
     public async Task<TopicEnd> SearchAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken)
     {
-        SimulatedFeed search = Open(new SimulatedFeed(Cluster, this, topic, options));
+        SimulatedFeed search = Open(new SimulatedFeed(Cluster, this, topic, options, isSearch: true));
         await using (search.ConfigureAwait(false))
         {
             await search.UntilAsync(() => search.FoundEnd is not null).ConfigureAwait(false);

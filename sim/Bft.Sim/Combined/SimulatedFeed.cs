@@ -8,19 +8,16 @@ using Bft.Protocol.Verification;
 namespace Bft.Sim;
 
 /// <summary>A subscription whose batches, gaps and purges wait in a queue for its client's task.</summary>
-internal sealed class SimulatedFeed(SimulatedCluster cluster, ReadingClient client, Topic topic, SubscriptionOptions options)
-    : SubscriptionCalls(cluster, client, topic, options), IOrderFeed
+internal sealed class SimulatedFeed(SimulatedCluster cluster, ReadingClient client, Topic topic, SubscriptionOptions options, bool isSearch = false)
+    : SubscriptionCalls(cluster, client, topic, options, isSearch), IOrderFeed
 {
     private readonly Queue<FeedItem> _items = new();
-    private readonly ReadingEnd? _until = options.Until is { } end ? new ReadingEnd(options.StartAt ?? new Cursor(topic), end) : null;
     private readonly ReadingClient _client = client;
     private readonly Topic _topic = topic;
     private readonly Action<SlotsSkipped>? _onSkipped = options.OnSkipped;
     private SubscriptionException? _failure;
 
-    public TopicEnd? FoundEnd => Driver.FoundEnd;
-
-    public bool HasReachedEnd => _until!.IsReached && Driver.Purges.IsSettled;
+    public bool HasReachedEnd => Driver.IsOver;
 
     /// <exception cref="SubscriptionException">The subscription has ended.</exception>
     public FeedItem? TryTake() => _items.TryDequeue(out FeedItem? item) ? item : _failure is null ? null : throw _failure;
@@ -53,12 +50,8 @@ internal sealed class SimulatedFeed(SimulatedCluster cluster, ReadingClient clie
         VerifiedBatch batch = covered.Batch;
         BatchStatement statement = batch.Statement.Statement;
         FeedItem item = new() { Stream = statement.Header, Slot = batch.Reference.Slot, Bytes = ReceiverDriver.CostOf(batch), Batch = covered };
-        Driver.OnTaken(item.Bytes);
-        if (_until?.Admit(statement) == false)
-        {
-            item.Release();
-        }
-        else if (BuiltInTopics.OrderedBy(_topic.Name) is null)
+        Driver.Credit.Remove(item.Bytes);
+        if (BuiltInTopics.OrderedBy(_topic.Name) is null)
         {
             _items.Enqueue(item);
         }
@@ -70,11 +63,7 @@ internal sealed class SimulatedFeed(SimulatedCluster cluster, ReadingClient clie
         }
     }
 
-    public override void Purged(Purge purge)
-    {
-        _items.Enqueue(new FeedItem { Purge = purge });
-        _until?.OnPurged(purge);
-    }
+    public override void Purged(Purge purge) => _items.Enqueue(new FeedItem { Purge = purge });
 
     public override void Stopped(SubscriptionException reason) => _failure ??= reason;
 
@@ -84,6 +73,5 @@ internal sealed class SimulatedFeed(SimulatedCluster cluster, ReadingClient clie
     {
         _onSkipped?.Invoke(gap);
         _items.Enqueue(new FeedItem { Gap = gap });
-        _until?.OnSkipped(gap);
     }
 }

@@ -33,8 +33,6 @@ internal sealed class SimulatedOrderHost(SimulatedCluster cluster, ReadingClient
         StartAt = start.Copy(),
         KnownEnd = end?.Copy(),
         Subjects = start.Topic == ordered ? subjects : null,
-        IsFollowed = true,
-        ExpectsGaps = true,
-        HasForeignStart = true,
+        AllowGaps = true,
     }));
 }

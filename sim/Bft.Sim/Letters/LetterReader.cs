@@ -10,7 +10,7 @@ using Bft.Wire.Frames;
 namespace Bft.Sim;
 
 /// <summary>Follows a topic of dead letters with the client's own driver, and notes which batches came and which were withheld.</summary>
-internal sealed class LetterReader(SimulatedCluster cluster, int id, string name, Topic topic) : Party(cluster, id, name), IReceiverOutputs
+internal sealed class LetterReader(SimulatedCluster cluster, int id, string name, Topic topic) : Party(cluster, id, name), ICallOutputs, IDeliveryOutputs
 {
     private const long HandOverNanoseconds = 2_000_000_000;
 
@@ -67,47 +67,60 @@ internal sealed class LetterReader(SimulatedCluster cluster, int id, string name
         }
     }
 
-    void IReceiverOutputs.Open(WitnessIndex witness, StartFrame start, SubscriptionChannel channel) =>
+    void ICallOutputs.Open(WitnessIndex witness, StartFrame start, SubscriptionChannel channel) =>
         Open(channel == SubscriptionChannel.Bodies ? ChannelKind.Bodies : ChannelKind.Tips, new Call(witness, channel, [start]));
 
-    void IReceiverOutputs.Close(WitnessIndex witness, SubscriptionChannel channel) =>
+    void ICallOutputs.Close(WitnessIndex witness, SubscriptionChannel channel) =>
         Close(_calls.Find(call => CallOf(call).Witness == witness && CallOf(call).Channel == channel)!);
 
-    void IReceiverOutputs.HandOver(WitnessIndex witness, IReadOnlyList<IPublishRequest> frames)
+    void ICallOutputs.HandOver(WitnessIndex witness, IReadOnlyList<IPublishRequest> frames)
     {
         Connection call = Open(ChannelKind.Publish, new Call(witness, null, frames));
         After(HandOverNanoseconds, () => Close(call));
     }
 
-    void IReceiverOutputs.Deliver(ReceivedBatch covered, bool isPossibleRepeat)
+    void IDeliveryOutputs.Deliver(ReceivedBatch covered, bool isPossibleRepeat)
     {
         (covered.Batch.IsWithheld ? Withheld : Read).Add(covered.Batch.Reference.Slot);
         _driver.OnTaken(ReceiverDriver.CostOf(covered.Batch));
         covered.Batch.BodyOwner?.Dispose();
     }
 
-    void IReceiverOutputs.Started(Cursor start)
+    void IDeliveryOutputs.Started(Cursor start)
     {
     }
 
-    void IReceiverOutputs.Stopped(SubscriptionException reason) => throw reason;
-
-    void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence)
+    void IDeliveryOutputs.Skipped(SlotsSkipped gap)
     {
     }
 
-    void IReceiverOutputs.Refused(string why, bool isOutOfCalls)
+    void IDeliveryOutputs.Purged(Purge purge)
     {
     }
 
-    void IReceiverOutputs.Notify(ClientNotice notice)
+    void IDeliveryOutputs.BeyondEnd(PositionBeyondEnd position)
+    {
+    }
+
+    void ICallOutputs.Stopped(SubscriptionException reason) => throw reason;
+
+    void ICallOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence)
+    {
+    }
+
+    void ICallOutputs.Refused(string why, bool isOutOfCalls)
+    {
+    }
+
+    void ICallOutputs.Notify(ClientNotice notice)
     {
     }
 
     protected override void OnStart()
     {
         ulong chance = Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits();
-        _driver = new ReceiverDriver(Cluster.Committee, Cluster.ClientScheme, topic, null, Cluster.SubscriptionOptions, chance, this);
+        _driver = new ReceiverDriver(
+            new ReaderSetup(Cluster.Committee, Cluster.ClientScheme, topic, Cluster.SubscriptionOptions, chance, this), cursor: null, this);
     }
 
     protected override void OnCrash() => _calls.Clear();

@@ -11,7 +11,7 @@ using Bft.Wire.Frames;
 namespace Bft.Sim;
 
 /// <summary>A correct receiver's process: the client's own driver and cursor, and an application that takes and commits.</summary>
-internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string name, Topic topic) : Party(cluster, id, name), IReceiverOutputs
+internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string name, Topic topic) : Party(cluster, id, name), ICallOutputs, IDeliveryOutputs
 {
     private const long HandOverNanoseconds = 5_000_000_000;
     private const long SilenceMs = 2_000; // R4
@@ -61,9 +61,8 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
     protected override void OnStart()
     {
         _cursor = CursorStore.Open(Disk, Cluster.JournalIdOf(this), Topic, Cluster.Plan.SegmentBytes);
-        _driver = new ReceiverDriver(
-            _known, Cluster.ClientScheme, Topic, _cursor, Cluster.SubscriptionOptions,
-            Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), this);
+        ulong chance = Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits();
+        _driver = new ReceiverDriver(new ReaderSetup(_known, Cluster.ClientScheme, Topic, Cluster.SubscriptionOptions, chance, this), _cursor, this);
         _validator = _driver.NewValidator();
         _receipts = Cluster.Plan.ForgeryPpm > 0 || Cluster.Plan.Changes > 0 ? new ReceiptTrials(Cluster, this) : null;
     }
@@ -109,7 +108,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
             }
 
             check.OnAmount(Id, "milliseconds of waiting for a silent witness", silence, SilenceMs);
-            check.OnAmount(Id, "statements of a stream", _driver.BufferedSlotsMax, (2 * Cluster.Plan.WindowSlots) - 1);
+            check.OnAmount(Id, "statements of a stream", _driver.Role?.BufferedSlotsMax ?? 0, (2 * Cluster.Plan.WindowSlots) - 1);
         }
     }
 
@@ -183,13 +182,13 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         Read();
     }
 
-    void IReceiverOutputs.Open(WitnessIndex witness, StartFrame start, SubscriptionChannel channel)
+    void ICallOutputs.Open(WitnessIndex witness, StartFrame start, SubscriptionChannel channel)
     {
         ChannelKind kind = channel == SubscriptionChannel.Bodies ? ChannelKind.Bodies : ChannelKind.Tips;
         _calls[(witness.Value, channel)] = Cluster.Network.Open(this, witness.Value, kind, new Call(witness, channel, start));
     }
 
-    void IReceiverOutputs.Close(WitnessIndex witness, SubscriptionChannel channel)
+    void ICallOutputs.Close(WitnessIndex witness, SubscriptionChannel channel)
     {
         if (_calls.Remove((witness.Value, channel), out Connection? connection))
         {
@@ -197,7 +196,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         }
     }
 
-    void IReceiverOutputs.HandOver(WitnessIndex witness, IReadOnlyList<IPublishRequest> frames)
+    void ICallOutputs.HandOver(WitnessIndex witness, IReadOnlyList<IPublishRequest> frames)
     {
         if (_handOvers.TryGetValue(witness.Value, out Connection? open))
         {
@@ -226,11 +225,11 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         });
     }
 
-    void IReceiverOutputs.Started(Protocol.Receiving.Cursor start)
+    void IDeliveryOutputs.Started(Protocol.Receiving.Cursor start)
     {
     }
 
-    void IReceiverOutputs.Deliver(ReceivedBatch covered, bool isPossibleRepeat)
+    void IDeliveryOutputs.Deliver(ReceivedBatch covered, bool isPossibleRepeat)
     {
         if (_isStopping)
         {
@@ -280,7 +279,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         });
     }
 
-    void IReceiverOutputs.Purged(Purge purge)
+    void IDeliveryOutputs.Purged(Purge purge)
     {
         Cluster.Simulation.Note(
             TraceKind.Note, Id, $"purged up to {purge.Counter}: {string.Join(' ', purge.Streams.Select(FrameText.Short))}");
@@ -291,7 +290,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         Cluster.ChecksOf(this).ForEach(check => check.OnAmount(Id, "streams that wait for nothing", _driver.Role?.DeliverableStreams ?? 0, 0));
     }
 
-    void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence)
+    void ICallOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence)
     {
         Cluster.Simulation.Note(TraceKind.Evidence, Id, "fork");
         foreach (Checker check in Cluster.Checks)
@@ -304,7 +303,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         }
     }
 
-    void IReceiverOutputs.Stopped(SubscriptionException reason)
+    void ICallOutputs.Stopped(SubscriptionException reason)
     {
         if (_isStopping)
         {
@@ -327,7 +326,7 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         After(1, () => Cluster.Faults.OnStopped(this, reason.GetType().Name));
     }
 
-    void IReceiverOutputs.Refused(string why, bool isOutOfCalls)
+    void ICallOutputs.Refused(string why, bool isOutOfCalls)
     {
         if (Cluster.Access.MayRead(Id, Topic))
         {
@@ -339,28 +338,35 @@ internal sealed class ReceiverParty(SimulatedCluster cluster, int id, string nam
         After(1, () => Cluster.Faults.OnStopped(this, "refused"));
     }
 
-    void IReceiverOutputs.Notify(ClientNotice notice)
+    void ICallOutputs.Notify(ClientNotice notice)
     {
         if (notice is WitnessMisbehaved misbehaved)
         {
             Cluster.Checks.ForEach(check => check.OnMisbehaved(Id, misbehaved.Witness.Value, misbehaved.What));
         }
-        else if (notice is SlotsSkipped skipped)
-        {
-            if (Cluster.Plan.StopsAtGaps && skipped.Floor > _acceptedFloors.GetValueOrDefault(skipped.Stream))
-            {
-                throw new InvalidOperationException($"The cursor passed {skipped}, which nobody has accepted (R12).");
-            }
 
-            Cluster.Checks.ForEach(check => check.OnSkipped(Id, new Skipped(skipped.Stream, skipped.First, skipped.Floor) { IsLost = skipped.IsLost }));
-        }
-        else if (notice is PositionBeyondEnd position)
-        {
-            Cluster.Checks.ForEach(check => check.OnBeyondEnd(Id, position.Batches));
-        }
-
-        Cluster.Simulation.Trace?.Add(new TraceEvent(Cluster.Simulation.Trace.Count, Cluster.Simulation.Now, TraceKind.Note, Id, -1, 0, $"{notice}"));
+        Trace(notice);
     }
+
+    void IDeliveryOutputs.Skipped(SlotsSkipped gap)
+    {
+        if (Cluster.Plan.StopsAtGaps && gap.Floor > _acceptedFloors.GetValueOrDefault(gap.Stream))
+        {
+            throw new InvalidOperationException($"The cursor passed {gap}, which nobody has accepted (R12).");
+        }
+
+        Cluster.Checks.ForEach(check => check.OnSkipped(Id, new Skipped(gap.Stream, gap.First, gap.Floor) { IsLost = gap.IsLost }));
+        Trace(gap);
+    }
+
+    void IDeliveryOutputs.BeyondEnd(PositionBeyondEnd position)
+    {
+        Cluster.Checks.ForEach(check => check.OnBeyondEnd(Id, position.Batches));
+        Trace(position);
+    }
+
+    private void Trace(ClientNotice notice) =>
+        Cluster.Simulation.Trace?.Add(new TraceEvent(Cluster.Simulation.Trace.Count, Cluster.Simulation.Now, TraceKind.Note, Id, -1, 0, $"{notice}"));
 
     /// <summary>As in a subscription, the cursor learns of a purge after the batches that were delivered before it.</summary>
     private void ForgetPurged()

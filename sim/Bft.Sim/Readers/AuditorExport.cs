@@ -70,7 +70,7 @@ internal sealed class AuditorExport(SimulatedCluster cluster, AuditorParty audit
 
     public async Task<Cursor> ReadAsync(SubscriptionOptions options, Action<DeliveredBatch> onBatch)
     {
-        options = await new HistoryQueries(auditor).ResolveAsync(topic, options, saved: null, CancellationToken.None).ConfigureAwait(false);
+        options = (await new HistoryQueries(auditor).ResolveAsync(topic, options, saved: null, CancellationToken.None).ConfigureAwait(false)).Options;
         int first = _batches.Count;
         await auditor.ReadAsync(topic, options, Keep, CancellationToken.None).ConfigureAwait(false);
         foreach (ReceivedBatch batch in _batches.Skip(first))

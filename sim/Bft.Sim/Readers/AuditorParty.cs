@@ -60,7 +60,7 @@ internal sealed class AuditorParty(SimulatedCluster cluster, int id, string name
     async Task<TopicEnd> IHistoryHost.SearchAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken)
     {
         Checker.OnSearch();
-        TopicEnd? end = await Begin(new AuditorSubscription(Cluster, this, topic, options, _ => { })).Result.Task.ConfigureAwait(false);
+        TopicEnd? end = await Begin(new AuditorSubscription(Cluster, this, topic, options, onBatch: null)).Result.Task.ConfigureAwait(false);
         Checker.OnSearched();
         return end!;
     }
@@ -168,10 +168,11 @@ internal sealed class AuditorParty(SimulatedCluster cluster, int id, string name
     private async Task ReadToEndAsync(Topic topic, SubscriptionOptions asked, long? since)
     {
         Cluster.Simulation.Note(TraceKind.Note, Id, $"reads {topic}: tail {asked.Tail}, since {since}, subjects {string.Join(' ', asked.Subjects ?? [])}");
-        SubscriptionOptions options = await new HistoryQueries(this).ResolveAsync(topic, asked, saved: null, CancellationToken.None).ConfigureAwait(false);
+        ReadPlan plan = await new HistoryQueries(this).ResolveAsync(topic, asked, saved: null, CancellationToken.None).ConfigureAwait(false);
+        SubscriptionOptions options = plan.Options;
         Checker.OnResolved(
             new Reading(options.StartAt ?? new Cursor(topic), options.Until!, asked.Subjects) { Tail = asked.Tail, Since = since },
-            options.UnconfirmedTips);
+            plan.FoundEnd!.Unconfirmed);
         await ReadAsync(topic, options, Take, CancellationToken.None).ConfigureAwait(false);
         Checker.OnReadToEnd();
     }

@@ -1,4 +1,5 @@
 using Bft.Client;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -11,26 +12,26 @@ namespace Bft.Sim;
 internal sealed class AuditorSubscription : SubscriptionCalls, IAuditorCalls
 {
     private readonly AuditorParty _auditor;
-    private readonly Action<DeliveredBatch> _onBatch;
+    private readonly Action<DeliveredBatch>? _onBatch;
+    private readonly SubjectFilter? _filter;
     private readonly Action<SlotsSkipped>? _onSkipped;
-    private readonly ReadingEnd? _until;
     private readonly CursorReader _reader;
 
-    public AuditorSubscription(SimulatedCluster cluster, AuditorParty auditor, Topic topic, SubscriptionOptions options, Action<DeliveredBatch> onBatch)
-        : base(cluster, auditor, topic, options)
+    /// <summary>Without a handler for batches, it searches for the end.</summary>
+    public AuditorSubscription(SimulatedCluster cluster, AuditorParty auditor, Topic topic, SubscriptionOptions options, Action<DeliveredBatch>? onBatch)
+        : base(cluster, auditor, topic, options, isSearch: onBatch is null)
     {
         _auditor = auditor;
         _onBatch = onBatch;
         _onSkipped = options.OnSkipped;
-        Cursor start = options.StartAt ?? new Cursor(topic);
-        _until = options.Until is { } end ? new ReadingEnd(start, end) : null;
-        _reader = new CursorReader(null, start);
+        _filter = options.ToFilter();
+        _reader = new CursorReader(null, options.StartAt ?? new Cursor(topic));
     }
 
     /// <summary>The end that a search has found, or null after reading.</summary>
     public TaskCompletionSource<TopicEnd?> Result { get; } = new();
 
-    public bool IsOver => _until is { IsReached: true } || Driver.FoundEnd is not null;
+    public bool IsOver => Driver is ReceiverDriver { HasReachedEnd: true } or EndSearchDriver { IsOver: true };
 
     public override void MoveTo(Committee newest)
     {
@@ -38,32 +39,28 @@ internal sealed class AuditorSubscription : SubscriptionCalls, IAuditorCalls
         _auditor.Checker.OnSearch();
     }
 
-    public void Complete() => Result.SetResult(Driver.FoundEnd);
+    public void Complete() => Result.SetResult(FoundEnd);
 
     public override void Deliver(ReceivedBatch covered, bool isPossibleRepeat)
     {
         VerifiedBatch batch = covered.Batch;
-        Driver.OnTaken(ReceiverDriver.CostOf(batch));
-        if (!_until!.Admit(batch.Statement.Statement))
-        {
-            batch.BodyOwner?.Dispose();
-            return;
-        }
-
+        Driver.Credit.Remove(ReceiverDriver.CostOf(batch));
         if (batch.Selection is not null)
         {
             Cluster.Simulation.Probe("selection delivered (R8)", _auditor.Id);
         }
 
         DeliveredBatch delivered = new(
-            covered, _reader.Take(batch.Reference.Stream, batch.Sequence), isPossibleRepeat, Cluster.Committee.Limits, Driver.Filter);
+            covered, _reader.Take(batch.Reference.Stream, batch.Sequence), isPossibleRepeat, Cluster.Committee.Limits, _filter);
         batch.BodyOwner?.Dispose();
-        _onBatch(delivered);
+        _onBatch!(delivered);
     }
 
     public override void Stopped(SubscriptionException reason) => throw new InvalidOperationException(reason.Message);
 
-    public override void Purged(Purge purge) => _until?.OnPurged(purge);
+    public override void Purged(Purge purge)
+    {
+    }
 
     public override void Refused(string why, bool isOutOfCalls = false) =>
         throw new InvalidOperationException($"The witnesses refused a reader that they know: {why}");
@@ -73,7 +70,6 @@ internal sealed class AuditorSubscription : SubscriptionCalls, IAuditorCalls
     protected override void OnSkipped(SlotsSkipped gap)
     {
         _onSkipped?.Invoke(gap);
-        _until?.OnSkipped(gap);
         _auditor.Checker.OnDeleted(gap.Stream, gap.First.Value, gap.Floor.Value);
     }
 }

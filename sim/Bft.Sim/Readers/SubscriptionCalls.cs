@@ -9,8 +9,8 @@ using Bft.Wire.Frames;
 
 namespace Bft.Sim;
 
-/// <summary>The client's own driver of a subscription without a cursor, on simulated calls.</summary>
-internal abstract class SubscriptionCalls : IClientCalls, IReceiverOutputs
+/// <summary>The client's own driver of a reader without a cursor, or of a search for the end, on simulated calls.</summary>
+internal abstract class SubscriptionCalls : IClientCalls, ICallOutputs, IDeliveryOutputs
 {
     private const long HandOverMs = 5_000;
 
@@ -18,17 +18,20 @@ internal abstract class SubscriptionCalls : IClientCalls, IReceiverOutputs
     private readonly Topic _topic;
     private readonly List<Connection> _calls = [];
 
-    protected SubscriptionCalls(SimulatedCluster cluster, Party reader, Topic topic, SubscriptionOptions options)
+    protected SubscriptionCalls(SimulatedCluster cluster, Party reader, Topic topic, SubscriptionOptions options, bool isSearch)
     {
         Cluster = cluster;
         _reader = reader;
         _topic = topic;
-        Driver = new ReceiverDriver(reader.Known!, cluster.ClientScheme, topic, null, options, Chance(), this);
+        ReaderSetup setup = new(reader.Known!, cluster.ClientScheme, topic, options, Chance(), this);
+        Driver = isSearch ? new EndSearchDriver(setup) : new ReceiverDriver(setup, cursor: null, this);
     }
+
+    public TopicEnd? FoundEnd => (Driver as EndSearchDriver)?.FoundEnd;
 
     protected SimulatedCluster Cluster { get; }
 
-    protected ReceiverDriver Driver { get; private set; }
+    protected ReaderDriver Driver { get; private set; }
 
     /// <summary>Returns null for a call that belongs to no such subscription.</summary>
     public static Topic? TopicOf(Connection connection) => (connection.ClientState as Call)?.Topic;
@@ -115,12 +118,12 @@ internal abstract class SubscriptionCalls : IClientCalls, IReceiverOutputs
 
     public abstract void Refused(string why, bool isOutOfCalls = false);
 
-    void IReceiverOutputs.Open(WitnessIndex witness, StartFrame start, SubscriptionChannel channel) => Open(
+    void ICallOutputs.Open(WitnessIndex witness, StartFrame start, SubscriptionChannel channel) => Open(
         channel == SubscriptionChannel.Bodies ? ChannelKind.Bodies : ChannelKind.Tips, new Call(_topic, witness, channel, [start], _reader.SteadyMs));
 
-    void IReceiverOutputs.Close(WitnessIndex witness, SubscriptionChannel channel) => Close(Find(witness, channel)!);
+    void ICallOutputs.Close(WitnessIndex witness, SubscriptionChannel channel) => Close(Find(witness, channel)!);
 
-    void IReceiverOutputs.HandOver(WitnessIndex witness, IReadOnlyList<IPublishRequest> frames)
+    void ICallOutputs.HandOver(WitnessIndex witness, IReadOnlyList<IPublishRequest> frames)
     {
         if (Find(witness, null) is not { } call)
         {
@@ -134,26 +137,29 @@ internal abstract class SubscriptionCalls : IClientCalls, IReceiverOutputs
         }
     }
 
-    void IReceiverOutputs.Started(Cursor start)
+    void IDeliveryOutputs.Started(Cursor start)
     {
     }
 
-    void IReceiverOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => Cluster.Checks.ForEach(check => check.OnForked(_reader.Id, fork));
+    void ICallOutputs.Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => Cluster.Checks.ForEach(check => check.OnForked(_reader.Id, fork));
 
-    void IReceiverOutputs.Notify(ClientNotice notice)
+    void ICallOutputs.Notify(ClientNotice notice)
     {
         if (notice is WitnessMisbehaved misbehaved)
         {
             Cluster.Checks.ForEach(check => check.OnMisbehaved(_reader.Id, misbehaved.Witness.Value, misbehaved.What));
         }
-        else if (notice is SlotsSkipped skipped)
-        {
-            OnSkipped(skipped);
-        }
 
-        Simulation simulation = Cluster.Simulation;
-        simulation.Trace?.Add(new TraceEvent(simulation.Trace.Count, simulation.Now, TraceKind.Note, _reader.Id, -1, 0, $"{notice}"));
+        Trace(notice);
     }
+
+    void IDeliveryOutputs.Skipped(SlotsSkipped gap)
+    {
+        OnSkipped(gap);
+        Trace(gap);
+    }
+
+    void IDeliveryOutputs.BeyondEnd(PositionBeyondEnd position) => Trace(position);
 
     protected abstract void OnSkipped(SlotsSkipped gap);
 
@@ -163,6 +169,12 @@ internal abstract class SubscriptionCalls : IClientCalls, IReceiverOutputs
     }
 
     private static Call CallOf(Connection connection) => (Call)connection.ClientState!;
+
+    private void Trace(ClientNotice notice)
+    {
+        Simulation simulation = Cluster.Simulation;
+        simulation.Trace?.Add(new TraceEvent(simulation.Trace.Count, simulation.Now, TraceKind.Note, _reader.Id, -1, 0, $"{notice}"));
+    }
 
     private ulong Chance() => Cluster.Simulation.Choices.Next(ChoiceStream.Workload, _reader.Id).Bits();
 

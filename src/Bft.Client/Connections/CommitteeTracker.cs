@@ -167,6 +167,7 @@ internal sealed class CommitteeTracker : IDisposable
         SessionOpener session = new(committee.Cluster, _identity)
         {
             Committee = committee,
+            Time = _options.Time,
             OnLearned = Learn,
             RoomRefusals = RoomRefusals,
             OnDirectory = (witness, digest) => Directory?.OnShown(witness, digest),

@@ -27,6 +27,8 @@ internal sealed class SessionOpener(ClusterId cluster, ISigner identity)
 
     public RoomRefusals? RoomRefusals { get; init; }
 
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
     /// <summary>Whether a witness has accepted a call.</summary>
     public bool WasOpened { get; private set; }
 

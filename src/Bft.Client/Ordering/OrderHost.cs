@@ -51,7 +51,7 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
 
     public async Task<TopicEnd> GetHeadAsync(Topic topic)
     {
-        TopicEnd end = await client.FindEndAsync(topic, options, cancellationToken).ConfigureAwait(false);
+        TopicEnd end = await client.History.FindEndAsync(topic, options, cancellationToken).ConfigureAwait(false);
         if (ClosedUpTo == 0 || topic != order.Topic)
         {
             return end;
@@ -74,11 +74,9 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
             SilenceMax = options.SilenceMax,
             FirstServing = options.FirstServing,
             RequireQuorum = options.RequireQuorum,
-            IsFollowed = true,
-            ExpectsGaps = true,
-            HasForeignStart = true,
+            AllowGaps = true,
         };
-        return new Feed(this, await client.SubscribeAsync(start.Topic, own, cancellationToken).ConfigureAwait(false), isOfRecords);
+        return new Feed(this, await TopicReader.OpenAsync(client, start.Topic, own, cancellationToken).ConfigureAwait(false), isOfRecords);
     }
 
     private FeedItem ItemOf(DeliveryInOrder next, bool isOfRecords)
@@ -120,15 +118,16 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
         RequireSameOrder();
     }
 
-    private sealed class Feed(OrderHost host, Subscription subscription, bool isOfRecords) : IOrderFeed
+    /// <summary>Takes the batches from the reader's source, because the reader of the order makes deliveries of them.</summary>
+    private sealed class Feed(OrderHost host, TopicReader reader, bool isOfRecords) : IOrderFeed
     {
         public async ValueTask<FeedItem?> NextAsync(long timeoutMs)
         {
             host.ThrowIfEnded();
             DeliveryInOrder next;
-            while (!subscription.Source.Deliveries.TryRead(out next))
+            while (!TryTake(out next))
             {
-                if (timeoutMs == 0 && !subscription.Source.Deliveries.Completion.IsCompleted)
+                if (timeoutMs == 0 && !reader.Source.Deliveries.Completion.IsCompleted)
                 {
                     return null;
                 }
@@ -136,7 +135,7 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
                 using CancellationTokenSource timeout = host.NewTimeout(Math.Max(1, timeoutMs));
                 try
                 {
-                    bool hasMore = await subscription.Source.Deliveries.WaitToReadAsync(timeout.Token).ConfigureAwait(false);
+                    bool hasMore = await reader.Source.Deliveries.WaitToReadAsync(timeout.Token).ConfigureAwait(false);
                     ObjectDisposedException.ThrowIf(!hasMore, typeof(BftClient));
                 }
                 catch (OperationCanceledException)
@@ -147,10 +146,24 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
             }
 
             FeedItem item = host.ItemOf(next, isOfRecords);
-            subscription.Source.OnTaken(item.Bytes);
+            reader.Source.OnTaken(item.Bytes);
             return item;
         }
 
-        public ValueTask DisposeAsync() => subscription.DisposeAsync();
+        public ValueTask DisposeAsync() => reader.DisposeAsync();
+
+        /// <summary>A start that lies beyond a stream's end is how the order's reader leaves that stream out.</summary>
+        private bool TryTake(out DeliveryInOrder next)
+        {
+            while (reader.Source.Deliveries.TryRead(out next))
+            {
+                if (next.BeyondEnd is null)
+                {
+                    return true;
+                }
+            }
+
+            return false;
+        }
     }
 }

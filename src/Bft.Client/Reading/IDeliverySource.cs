@@ -1,23 +1,44 @@
 using System.Threading.Channels;
-using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
+using Bft.Protocol.Receiving;
 
 namespace Bft.Client;
 
-/// <summary>Where a <see cref="Subscription"/> gets its batches: from the witnesses, or through a topic's order.</summary>
-internal interface IDeliverySource
+/// <summary>Where a <see cref="TopicReader"/> gets its batches: from the witnesses, or through a topic's order.</summary>
+internal interface IDeliverySource : IAsyncDisposable
 {
-    /// <summary>Completes with the reason why the subscription ended.</summary>
+    /// <summary>Completes with the reason why the reading has ended.</summary>
     ChannelReader<DeliveryInOrder> Deliveries { get; }
 
-    /// <summary>Whether the reader gets gaps and purges among the batches.</summary>
-    bool IsFollowed { get; }
+    Cursor Start { get; }
 
-    /// <summary>Whether all is delivered that lies before the end which the options name.</summary>
+    /// <summary>Is null if the source follows the topic for ever.</summary>
+    Cursor? End { get; }
+
+    /// <inheritdoc cref="Subscription.UnconfirmedTips"/>
+    IReadOnlyList<UnconfirmedTip> UnconfirmedTips { get; }
+
+    /// <summary>Whether all before <see cref="End"/> is delivered.</summary>
     bool HasReachedEnd { get; }
-
-    SubjectFilter? Filter { get; }
 
     long WaitingBytes { get; }
 
     void OnTaken(long bytes);
+}
+
+/// <summary>A batch on its way to the application, or other news of the topic in its place among the batches.</summary>
+internal readonly record struct DeliveryInOrder(ReceivedBatch Covered, bool IsPossibleRepeat)
+{
+    public Placement? Placement { get; init; }
+
+    public Purge? Purge { get; init; }
+
+    public QueuedGap? Gap { get; init; }
+
+    public PositionBeyondEnd? BeyondEnd { get; init; }
+
+    public bool IsBatch => Purge is null && Gap is null && BeyondEnd is null;
+
+    /// <summary>The batch's place in a cursor.</summary>
+    public Slot CursorSlot => Placement?.CursorSlot ?? Covered.Batch.Reference.Slot;
 }

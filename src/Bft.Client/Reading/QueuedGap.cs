@@ -1,6 +1,6 @@
 namespace Bft.Client;
 
-/// <summary>A gap that waits for a follower. It grows while it waits, so that a stalled reader collects only one for each stream.</summary>
+/// <summary>A gap that waits for its reader. It grows while it waits, so that a stalled reader collects only one for each stream.</summary>
 internal sealed class QueuedGap(SlotsSkipped first)
 {
     private SlotsSkipped? _waiting = first;

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Bft.Protocol;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Cursor = Bft.Protocol.Receiving.Cursor;
@@ -10,80 +9,46 @@ namespace Bft.Client;
 /// <inheritdoc cref="ISubscription"/>
 public sealed class Subscription : ISubscription
 {
-    /// <summary>In a long backlog, the cursor moves over batches without a match in steps of this many.</summary>
-    private const int UnmatchedPerCommit = 256;
-
-    private readonly ClusterLimits _limits;
-    private readonly UnmatchedBatches? _unmatched;
-    private readonly IDeliverySource _loop;
-    private readonly CursorFile? _cursor;
-    private readonly CursorReader _reader;
-    private readonly Action<Subscription> _onDisposed;
-    private readonly CancellationTokenSource _ending;
-    private readonly Task _running;
-    private readonly Lazy<Task> _end;
-    private readonly Lock _gate = new();
-    private bool _isClosed; // guarded: what is taken after the cursor's end would not be in it
+    private readonly TopicReader _reader;
+    private readonly SubscriptionOptions _options;
+    private readonly Action<ClientNotice> _notify;
+    private readonly Lock _lock = new();
+    private bool _isClosed; // guarded
     private int _loops; // guarded: a running loop may still take the rest of its batch
     private DeliveredBatch? _current;
     private DecodedMessage[]? _messages; // of the current batch; pooled, because each delivery takes a copy of its entry
-    private TopicEvent? _news; // a purge or gaps that a follower has yet to get
     private int _taken;
 
-    internal Subscription(
-        Topic topic, ClusterLimits limits, IDeliverySource loop, CursorFile? cursor, Cursor start,
-        CancellationTokenSource ending, Task running, Action<Subscription> onDisposed)
+    internal Subscription(TopicReader reader, SubscriptionOptions options, Action<ClientNotice> notify)
     {
-        Topic = topic;
-        Start = start;
-        _limits = limits;
-        _loop = loop;
-        _cursor = cursor;
-        _unmatched = cursor is null || loop.Filter is null ? null : new UnmatchedBatches();
-        _reader = new CursorReader(cursor?.Store, start);
-        _ending = ending;
-        _running = running;
-        _onDisposed = onDisposed;
-        _end = new Lazy<Task>(EndAsync);
+        _reader = reader;
+        _options = options;
+        _notify = notify;
+        reader.OnClosing = Close;
     }
 
     /// <inheritdoc/>
-    public Topic Topic { get; }
+    public Topic Topic => _reader.Topic;
 
     /// <inheritdoc/>
-    public long WaitingBytes => _loop.WaitingBytes;
+    public long WaitingBytes => _reader.Source.WaitingBytes;
 
     /// <summary>Whether this subscription created its named cursor, because no position was saved under that name.</summary>
-    public bool IsNewCursor => _cursor is { Store.IsNew: true };
-
-    internal bool HasBatchWaiting => _loop.Deliveries.TryPeek(out DeliveryInOrder next) && next.Purge is null;
-
-    /// <summary>Whether a loop has ended because the subscription was disposed.</summary>
-    internal bool IsCutShort => _ending.IsCancellationRequested || !_loop.HasReachedEnd;
-
-    /// <summary>Knows the names of publishers and admins. The directory's own subscription has none.</summary>
-    internal DirectoryFollower? Directory { get; init; }
-
-    internal Action<TopicPurged, bool>? OnPurged { get; init; }
+    public bool IsNewCursor => _reader.IsNewCursor;
 
     /// <summary>Where the subscription began. Do not change it.</summary>
-    public Cursor Start { get; }
+    public Cursor Start => _reader.Source.Start;
 
     /// <summary>Where its loop ends, or null if it follows the topic for ever. Do not change it.</summary>
-    public Cursor? End { get; internal init; }
+    public Cursor? End => _reader.Source.End;
 
     /// <summary>
     /// With <see cref="SubscriptionOptions.UntilEnd"/> or <see cref="SubscriptionOptions.Tail"/>, what single witnesses
     /// claimed beyond the topic's end and did not deliver. The end may be short unless this list is empty.
     /// </summary>
-    public IReadOnlyList<UnconfirmedTip> UnconfirmedTips { get; internal init; } = [];
+    public IReadOnlyList<UnconfirmedTip> UnconfirmedTips => _reader.Source.UnconfirmedTips;
 
-    /// <summary>For the readers of an order, which take the batches without a loop.</summary>
-    internal IDeliverySource Source => _loop;
-
-    internal TopicEnd? FoundEnd => _loop is SubscriberLoop { Driver: { FoundEnd: { } end } driver }
-        ? end with { PurgedUpTo = driver.Purges.Counter, IsAfterRestore = driver.IsAfterRestore }
-        : null;
+    internal bool HasBatchWaiting => _reader.HasBatchWaiting;
 
     /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>
@@ -107,7 +72,7 @@ public sealed class Subscription : ISubscription
                     yield return next;
                 }
 
-                GiveBack();
+                EndBatch();
             }
         }
         finally
@@ -135,7 +100,7 @@ public sealed class Subscription : ISubscription
                     yield return _current;
                 }
 
-                GiveBack();
+                EndBatch();
             }
         }
         finally
@@ -145,101 +110,75 @@ public sealed class Subscription : ISubscription
     }
 
     /// <inheritdoc/>
-    public Task CommitAsync(Delivery delivery, CancellationToken cancellationToken = default) =>
-        _cursor is null ? Task.CompletedTask
-            : CommitAsync(delivery.Batch.CursorSlot.Stream, delivery.Batch.PositionAfter(delivery.Position), cancellationToken);
+    public Task CommitAsync(Delivery delivery, CancellationToken cancellationToken = default) => _reader.HasCursor
+        ? _reader.CommitAsync(delivery.Batch.CursorSlot.Stream, delivery.Batch.PositionAfter(delivery.Position), cancellationToken)
+        : Task.CompletedTask;
 
     /// <inheritdoc/>
     public Task CommitAsync(DeliveredBatch batch, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(batch);
-        return _cursor is null ? Task.CompletedTask : CommitAsync(batch.CursorSlot.Stream, batch.PositionAfter(batch.Count - 1), cancellationToken);
+        return _reader.HasCursor
+            ? _reader.CommitAsync(batch.CursorSlot.Stream, batch.PositionAfter(batch.Count - 1), cancellationToken)
+            : Task.CompletedTask;
     }
 
     /// <inheritdoc cref="ISubscription.CommitAsync(Delivery, CancellationToken)"/>
     public Task CommitUpToAsync(CommitPoint point, CancellationToken cancellationToken = default) =>
-        _cursor is null ? Task.CompletedTask : CommitAsync(point.Stream, point.Position, cancellationToken);
+        _reader.HasCursor ? _reader.CommitAsync(point.Stream, point.Position, cancellationToken) : Task.CompletedTask;
 
     /// <summary>Ends the subscription. A running loop ends after its current batch.</summary>
     /// <remarks>
     /// Messages that were delivered and not committed come again next time, and their batch is marked as a redelivery.
     /// If the loop has ended and all that it delivered is committed, this run causes no mark.
     /// </remarks>
-    public ValueTask DisposeAsync() => new(_end.Value);
+    public ValueTask DisposeAsync() => _reader.DisposeAsync();
 
-    /// <summary>Reads batch by batch, with the purges and gaps between them.</summary>
-    internal async IAsyncEnumerable<TopicEvent> ReadEventsAsync([EnumeratorCancellation] CancellationToken cancellationToken)
+    /// <summary>Makes the next batch the current one, and reports what comes before it. Returns false at the end.</summary>
+    private async ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken)
     {
-        if (!TryBeginLoop())
+        while (await _reader.NextAsync(cancellationToken).ConfigureAwait(false) is { } next)
         {
-            yield break;
-        }
-
-        try
-        {
-            while (await MoveNextAsync(cancellationToken).ConfigureAwait(false))
+            if (next.Batch is { } batch)
             {
-                if (_news is { } news)
-                {
-                    _news = null;
-                    yield return news;
-                }
-                else if (_taken < _current!.Count)
-                {
-                    _taken = _current.Count;
-                    yield return new TopicEvent { Batch = _current };
-                }
-
-                GiveBack();
+                _current = batch;
+                _taken = batch.FirstPosition;
+                return true;
             }
+
+            next.Report(_notify, _options);
         }
-        finally
+
+        return false;
+    }
+
+    private void EndBatch()
+    {
+        if (_messages is { } messages)
         {
-            EndLoop();
+            _messages = null;
+            _current!.ReturnMessages(messages);
         }
+
+        _current = null;
     }
 
-    private async Task CommitAsync(StreamId stream, CursorPosition position, CancellationToken cancellationToken)
+    /// <summary>Returns the first message of the current batch that no loop will see, if there is one.</summary>
+    private (StreamId, CursorPosition)? Close()
     {
-        await _cursor!.CommitAsync(stream, position, cancellationToken).ConfigureAwait(false);
-        _unmatched?.OnCommitted(stream, position);
-    }
-
-    private Task CommitUnmatchedAsync() => _unmatched?.Take() is { Count: > 0 } due ? _cursor!.TryCommitAsync(due) : Task.CompletedTask;
-
-    private async Task EndAsync()
-    {
-        await _ending.CancelAsync().ConfigureAwait(false);
-        await _running.ConfigureAwait(false);
-
-        // Bodies that wait are left to the garbage collector: whoever reads on another thread may hold the first of them.
-        Dictionary<StreamId, Sequence> delivered;
-        (StreamId, CursorPosition)? unfinished = null;
-        lock (_gate)
+        lock (_lock)
         {
             _isClosed = true;
-            delivered = new(_reader.Delivered);
-            if (_loops == 0 && _current is { } batch && _taken < batch.Count)
-            {
-                unfinished = (batch.CursorSlot.Stream, new CursorPosition(batch.CursorSlot.Sequence, MessagesTaken: _taken));
-            }
+            return _loops == 0 && _current is { } batch && _taken < batch.Count
+                ? (batch.CursorSlot.Stream, new CursorPosition(batch.CursorSlot.Sequence, MessagesTaken: _taken))
+                : null;
         }
-
-        if (_cursor is not null)
-        {
-            await CommitUnmatchedAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await _cursor.CloseAsync(delivered, unfinished).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            _cursor.Dispose();
-        }
-
-        _ending.Dispose();
-        _onDisposed(this);
     }
 
     /// <summary>Returns false after the end, when the cursor may already say that the rest of the batch was not seen.</summary>
     private bool TryBeginLoop()
     {
-        lock (_gate)
+        lock (_lock)
         {
             _loops += _isClosed ? 0 : 1;
             return !_isClosed;
@@ -248,146 +187,9 @@ public sealed class Subscription : ISubscription
 
     private void EndLoop()
     {
-        lock (_gate)
+        lock (_lock)
         {
             _loops--;
-        }
-    }
-
-    /// <summary>Makes the next batch the current one, or finds news for a follower. Returns false at the end.</summary>
-    private async ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken)
-    {
-        cancellationToken.ThrowIfCancellationRequested();
-        if (_unmatched is not null && (_unmatched.Count >= UnmatchedPerCommit || !_loop.Deliveries.TryPeek(out _)))
-        {
-            await CommitUnmatchedAsync().ConfigureAwait(false);
-        }
-
-        while (await _loop.Deliveries.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
-        {
-            if (_ending.IsCancellationRequested)
-            {
-                return false;
-            }
-
-            if (_loop.Deliveries.TryPeek(out DeliveryInOrder next))
-            {
-                if (next.Purge is { } purge)
-                {
-                    TopicPurged told = await ForgetAsync(purge, cancellationToken).ConfigureAwait(false);
-                    if (!_loop.IsFollowed)
-                    {
-                        continue;
-                    }
-
-                    _news = new TopicEvent { Purge = told };
-                    return true;
-                }
-
-                if (next.Gap is not null)
-                {
-                    _news = new TopicEvent { Gaps = TakeGaps() };
-                    return true;
-                }
-
-                if (Directory?.WhenNamed(next.Covered.Batch.Statement.Statement.Header.Publisher) is { IsCompleted: false } named)
-                {
-                    await named.WaitAsync(cancellationToken).ConfigureAwait(false);
-                }
-
-                (StreamId stream, Sequence sequence) = next.CursorSlot;
-                if (!_reader.IsLeased(stream, sequence) && !await TryLeaseAsync(stream, sequence, cancellationToken).ConfigureAwait(false))
-                {
-                    return false;
-                }
-
-                lock (_gate)
-                {
-                    if (_isClosed)
-                    {
-                        return false;
-                    }
-
-                    _loop.Deliveries.TryRead(out _);
-                    _current = new DeliveredBatch(next.Covered, _reader.Take(stream, sequence), next.IsPossibleRepeat, _limits, _loop.Filter)
-                    {
-                        Placement = next.Placement,
-                    };
-                    next.Covered.Batch.BodyOwner?.Dispose();
-                    _taken = _current.FirstPosition;
-                    if (_taken < _current.Count)
-                    {
-                        _unmatched?.OnDelivered(stream, sequence);
-                        ClientTelemetry.OnReceived(_current);
-                    }
-                    else
-                    {
-                        _unmatched?.OnPassed(stream, _current.PositionAfter(_current.Count - 1));
-                    }
-
-                    return true;
-                }
-            }
-        }
-
-        return false;
-    }
-
-    /// <summary>Retention often cuts many streams at once, and a reader may have to ask the witnesses about each event.</summary>
-    private List<SlotsSkipped> TakeGaps()
-    {
-        List<SlotsSkipped> gaps = [];
-        while (_loop.Deliveries.TryPeek(out DeliveryInOrder next) && next.Gap is { } gap && _loop.Deliveries.TryRead(out _))
-        {
-            gaps.Add(gap.Take());
-        }
-
-        return gaps;
-    }
-
-    private async Task<TopicPurged> ForgetAsync(Purge purge, CancellationToken cancellationToken)
-    {
-        string? admin = purge.IsNews && Directory is { } directory
-            ? await directory.FindPurgerAsync(Topic, purge.Counter).WaitAsync(cancellationToken).ConfigureAwait(false)
-            : null;
-        lock (_gate)
-        {
-            _loop.Deliveries.TryRead(out _);
-            _reader.Forget(purge);
-        }
-
-        await (_cursor?.ForgetAsync(purge) ?? Task.CompletedTask).ConfigureAwait(false);
-        TopicPurged told = new(Topic, purge.Counter, purge.Streams) { Admin = admin };
-        OnPurged?.Invoke(told, purge.IsNews);
-        return told;
-    }
-
-    private Task<bool> TryLeaseAsync(StreamId stream, Sequence sequence, CancellationToken cancellationToken)
-    {
-        lock (_gate)
-        {
-            if (_isClosed)
-            {
-                return Task.FromResult(false);
-            }
-
-            _reader.OnLeasing(stream, sequence);
-        }
-
-        return _cursor!.TryLeaseAsync(stream, sequence, cancellationToken);
-    }
-
-    private void GiveBack()
-    {
-        if (_current is { } batch)
-        {
-            _current = null;
-            _loop.OnTaken(batch.Cost);
-            if (_messages is { } messages)
-            {
-                _messages = null;
-                batch.ReturnMessages(messages);
-            }
         }
     }
 }

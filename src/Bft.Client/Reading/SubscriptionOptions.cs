@@ -79,7 +79,7 @@ public sealed record SubscriptionOptions
     public bool AllowGaps { get; init; }
 
     /// <summary>Is told of the deleted messages that this subscription skips.</summary>
-    /// <remarks>It is called on any thread, and must not block or throw. The client's own handler is told as well.</remarks>
+    /// <remarks>The reading loop calls it in the place of the missing batches. The client's own handler is told as well.</remarks>
     public Action<SlotsSkipped>? OnSkipped { get; init; }
 
     /// <summary>
@@ -126,32 +126,6 @@ public sealed record SubscriptionOptions
     /// <summary>With <see cref="Ordered"/>, begins at this position.</summary>
     /// <value>The default is null. A cursor that already exists takes precedence.</value>
     public OrderPosition? StartAtPosition { get; init; }
-
-    /// <summary>X6: the counter up to which the search for the end has found the topic purged, or 0.</summary>
-    internal ulong KnownPurge { get; init; }
-
-    /// <summary>The subscription delivers nothing, and its start is the topic's end (R9).</summary>
-    internal bool IsEndSearch { get; init; }
-
-    /// <summary>Gaps take their place among the batches, for <see cref="TopicFollower"/>.</summary>
-    internal bool IsFollowed { get; init; }
-
-    /// <summary>The subscription only counts messages, so what retention has deleted is no loss to report.</summary>
-    internal bool IsTailSearch { get; init; }
-
-    /// <summary>Only <see cref="OnSkipped"/> is told of what retention has deleted, because its caller knows what is a loss.</summary>
-    internal bool ExpectsGaps { get; init; }
-
-    /// <summary>A remote party has chosen the start, so a wrong one must not make this client warn (R10).</summary>
-    internal bool HasForeignStart { get; init; }
-
-    /// <summary>R12: whether a saved position is guarded. The readers that are left out handle gaps themselves.</summary>
-    internal bool StopsAtGaps => !(AllowGaps || IsFollowed || ExpectsGaps || IsTailSearch || IsEndSearch);
-
-    /// <summary>R12: for a new cursor, the end of each stream that it reads from the oldest batch on.</summary>
-    internal Cursor? EndWhenBegun { get; init; }
-
-    internal IReadOnlyList<UnconfirmedTip> UnconfirmedTips { get; init; } = [];
 
     /// <summary>Returns a sentence that says which option is invalid, or null if all are valid.</summary>
     public string? WhyIllegal() =>

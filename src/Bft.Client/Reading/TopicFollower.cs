@@ -4,26 +4,6 @@ using Cursor = Bft.Protocol.Receiving.Cursor;
 
 namespace Bft.Client;
 
-/// <summary>One step of <see cref="TopicFollower.FollowAsync"/>. Exactly one of its properties says something.</summary>
-public sealed class TopicEvent
-{
-    internal TopicEvent()
-    {
-    }
-
-    /// <summary>The next batch.</summary>
-    public DeliveredBatch? Batch { get; internal init; }
-
-    /// <summary>Batches that are deleted or lost. All before them in their streams have come, and none after them.</summary>
-    public IReadOnlyList<SlotsSkipped> Gaps { get; internal init; } = [];
-
-    /// <summary>A purge. It comes at the start in a topic that was ever purged, and may come several times.</summary>
-    public TopicPurged? Purge { get; internal init; }
-
-    /// <summary>Is true once, when all before <see cref="SubscriptionOptions.KnownEnd"/> has come or is gone.</summary>
-    public bool IsKnownEndReached { get; internal init; }
-}
-
 /// <summary>Reads a topic for an application that keeps positions or values of its own.</summary>
 public static class TopicFollower
 {
@@ -37,85 +17,38 @@ public static class TopicFollower
     {
         ArgumentNullException.ThrowIfNull(client);
         ArgumentNullException.ThrowIfNull(options);
-        Subscription subscription =
-            await client.SubscribeAsync(topic, options with { IsFollowed = true }, cancellationToken).ConfigureAwait(false);
-        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+        Action<ClientNotice> notify = client.NotifierFor(topic);
+        await foreach (TopicEvent next in client.ReadAsync(topic, options, cancellationToken).ConfigureAwait(false))
         {
-            Backlog? backlog = options.KnownEnd is { } end ? new Backlog(subscription.Start, end) : null;
-            if (backlog?.TryFinish() == true)
+            next.Report(notify, options);
+            if (next.BeyondEnd is null)
             {
-                yield return new TopicEvent { IsKnownEndReached = true };
-            }
-
-            await foreach (TopicEvent next in subscription.ReadEventsAsync(cancellationToken).ConfigureAwait(false))
-            {
-                backlog?.Add(next);
                 yield return next;
-                if (backlog?.TryFinish() == true)
-                {
-                    yield return new TopicEvent { IsKnownEndReached = true };
-                }
             }
-
-            // A reader must not take the end of its client for the end of the topic.
-            ObjectDisposedException.ThrowIf(subscription.IsCutShort, client);
         }
     }
+
+    /// <summary>Yields all that a <see cref="TopicReader"/> yields. The caller sees each gap, so none stops the reader.</summary>
+    /// <inheritdoc cref="FollowAsync" path="/exception"/>
+    internal static async IAsyncEnumerable<TopicEvent> ReadAsync(
+        this BftClient client, Topic topic, SubscriptionOptions options, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        TopicReader reader = await TopicReader.OpenAsync(client, topic, options with { AllowGaps = true }, cancellationToken).ConfigureAwait(false);
+        await using (reader.ConfigureAwait(false))
+        {
+            await foreach (TopicEvent next in reader.ReadAllAsync(cancellationToken).ConfigureAwait(false))
+            {
+                yield return next;
+            }
+        }
+    }
+
+    /// <summary>Yields only the batches, for a caller to whom gaps and purges mean nothing.</summary>
+    internal static IAsyncEnumerable<DeliveredBatch> Batches(this IAsyncEnumerable<TopicEvent> events) =>
+        events.Where(next => next.Batch is not null).Select(next => next.Batch!);
 
     /// <summary>Reads from a position to the topic's end. That finds the gaps which no listing shows: lost and withheld batches.</summary>
-    internal static async Task<List<SlotsSkipped>> FindGapsAsync(this BftClient client, Cursor from, CancellationToken cancellationToken)
-    {
-        List<SlotsSkipped> gaps = [];
-        SubscriptionOptions options = new() { StartAt = from, UntilEnd = true, ExpectsGaps = true };
-        await foreach (TopicEvent next in client.FollowAsync(from.Topic, options, cancellationToken).ConfigureAwait(false))
-        {
-            gaps.AddRange(next.Gaps);
-        }
-
-        return gaps;
-    }
-
-    /// <summary>The streams in which the reader has not reached an end.</summary>
-    private sealed class Backlog(Cursor start, Cursor end)
-    {
-        private readonly Dictionary<StreamId, Sequence> _ends = end.Positions // bound: the end's streams
-            .Where(stream => start.PositionOf(stream.Key).Next < stream.Value.Next)
-            .ToDictionary(stream => stream.Key, stream => stream.Value.Next);
-
-        private bool _isFinished;
-
-        public void Add(TopicEvent next)
-        {
-            if (next.Batch is { } batch)
-            {
-                OnPassed(batch.Header.Id, batch.Sequence.Following);
-            }
-
-            foreach (SlotsSkipped gap in next.Gaps)
-            {
-                OnPassed(gap.Stream, gap.Floor);
-            }
-
-            foreach (StreamId stream in next.Purge?.Streams ?? [])
-            {
-                _ends.Remove(stream);
-            }
-        }
-
-        /// <summary>Returns true the first time that no stream is left.</summary>
-        public bool TryFinish()
-        {
-            bool isNews = !_isFinished && _ends.Count == 0;
-            _isFinished |= isNews;
-            return isNews;
-        }
-
-        private void OnPassed(StreamId stream, Sequence next)
-        {
-            if (_ends.TryGetValue(stream, out Sequence last) && next >= last)
-            {
-                _ends.Remove(stream);
-            }
-        }
-    }
+    internal static async Task<List<SlotsSkipped>> FindGapsAsync(this BftClient client, Cursor from, CancellationToken cancellationToken) =>
+        await client.ReadAsync(from.Topic, new SubscriptionOptions { StartAt = from, UntilEnd = true }, cancellationToken)
+            .SelectMany(next => next.Gaps).ToListAsync(cancellationToken).ConfigureAwait(false);
 }

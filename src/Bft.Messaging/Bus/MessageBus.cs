@@ -386,7 +386,7 @@ public sealed partial class MessageBus : IAsyncDisposable
         options.MaxAckPending < 1 || options.DuplicateWindow is < 0 or > ReadOptions.DuplicateWindowMax
             ? throw new ArgumentException("MaxAckPending must be at least 1, and DuplicateWindow from 0 to 10,000,000.", nameof(options))
             : topic is null && Client.HasDirectory() ? ReadOwnInboxAsync(options, isWanted, cancellationToken)
-            : TopicReader.ReadAsync(this, topic ?? OwnInbox(), options, isWanted, cancellationToken);
+            : AcknowledgedReading.ReadAsync(this, topic ?? OwnInbox(), options, isWanted, cancellationToken);
 
     private Task<PublishedMessage> WriteRowAsync(string topic, string key, Envelope envelope, Message value, CancellationToken cancellationToken)
     {

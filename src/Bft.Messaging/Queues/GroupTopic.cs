@@ -142,8 +142,8 @@ internal sealed class GroupTopic : IProgressStore
         }
 
         // Snapshots make up for what retention deletes here, so the gaps are no news for the application.
-        SubscriptionOptions options = new() { StartAt = start, KnownEnd = head, ExpectsGaps = true };
-        await foreach (TopicEvent next in _client.FollowAsync(_topic, options, cancellationToken).ConfigureAwait(false))
+        SubscriptionOptions options = new() { StartAt = start, KnownEnd = head };
+        await foreach (TopicEvent next in _client.ReadAsync(_topic, options, cancellationToken).ConfigureAwait(false))
         {
             foreach (SlotsSkipped gap in next.Gaps)
             {
@@ -158,6 +158,10 @@ internal sealed class GroupTopic : IProgressStore
             else if (next.Purge is { } purge)
             {
                 OnPurged(sink, purge);
+            }
+            else if (next.BeyondEnd is { } position)
+            {
+                _client.Notify(position);
             }
             else if (next.IsKnownEndReached)
             {

@@ -60,13 +60,17 @@ internal sealed class JobReader(
             await _duplicates.ReadBackAsync(starts, cancellationToken).ConfigureAwait(false);
         }
 
-        SubscriptionOptions options = new() { StartAt = start, ExpectsGaps = true, QueueBytesMax = QueueBytesMax };
-        await foreach (TopicEvent next in bus.Client.FollowAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false))
+        SubscriptionOptions options = new() { StartAt = start, QueueBytesMax = QueueBytesMax };
+        await foreach (TopicEvent next in bus.Client.ReadAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false))
         {
             if (next.Purge is { } purge)
             {
                 streams.OnPurged(purge);
                 _duplicates?.OnPurged(purge);
+            }
+            else if (next.BeyondEnd is { } position)
+            {
+                bus.Client.Notify(position);
             }
             else if (next.Batch is not { } batch)
             {

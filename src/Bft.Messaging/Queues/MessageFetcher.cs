@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Bft.Client;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -106,37 +105,32 @@ internal sealed class MessageFetcher(TopicStreams streams)
             until.Set(stream, new CursorPosition(last.Following));
         }
 
-        ConcurrentDictionary<StreamId, Sequence> floors = [];
-        SubscriptionOptions options = new()
+        Dictionary<StreamId, Sequence> floors = [];
+        SubscriptionOptions options = new() { StartAt = start, Until = until, KnownEnd = until };
+        await foreach (TopicEvent next in streams.Client.ReadAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false))
         {
-            StartAt = start,
-            Until = until,
-            KnownEnd = until,
-            ExpectsGaps = true,
-            OnSkipped = gap =>
+            foreach (SlotsSkipped gap in next.Gaps)
             {
                 floors[gap.Stream] = gap.Floor;
                 if (gap.IsWithheld)
                 {
                     OnWithheld?.Invoke(new Slot(gap.Stream, gap.First));
                 }
-            },
-            OnPurged = purge =>
+            }
+
+            if (next.Purge is { } purge)
             {
                 streams.OnPurged(purge);
-                purge.Streams.ToList().ForEach(stream => floors[stream] = new Sequence(Sequence.MaxValue));
-            },
-        };
-        Subscription subscription = await streams.Client.SubscribeAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false);
-        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
-        {
-            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
-            {
-                if (streams.Admit(batch.Header) && !onBatch(batch))
+                foreach (StreamId stream in purge.Streams)
                 {
-                    // Batches before a gap may still be waiting, so the gaps prove nothing yet.
-                    return new Dictionary<StreamId, Sequence>();
+                    floors[stream] = new Sequence(Sequence.MaxValue);
                 }
+            }
+
+            if (next.Batch is { } batch && streams.Admit(batch.Header) && !onBatch(batch))
+            {
+                // The caller wants no more, so it must not take what it has not got for deleted.
+                return new Dictionary<StreamId, Sequence>();
             }
         }
 

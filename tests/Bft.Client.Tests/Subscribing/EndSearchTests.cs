@@ -19,11 +19,13 @@ public sealed class EndSearchTests : DriverFixture
     {
         TestStream stream = Cluster.Stream(1);
         _batches = [stream.Append(), stream.Append(), stream.Append()];
-        Driver = NewDriver(Options with { From = StartFrom.Latest, IsEndSearch = true });
+        Driver = new EndSearchDriver(SetupOf(Options));
         Run(100);
     }
 
-    private ulong? End => Outputs.StartedFrom?.PositionOf(_batches[0].Reference.Stream).Next.Value;
+    private TopicEnd? FoundEnd => ((EndSearchDriver)Driver).FoundEnd;
+
+    private ulong? End => FoundEnd?.Positions.PositionOf(_batches[0].Reference.Stream).Next.Value;
 
     [Fact]
     public void R9_lists_that_agree_give_the_end_at_once()
@@ -70,7 +72,7 @@ public sealed class EndSearchTests : DriverFixture
         Run(100);
 
         Assert.Equal(3UL, End);
-        Assert.Empty(Driver.FoundEnd!.Unconfirmed);
+        Assert.Empty(FoundEnd!.Unconfirmed);
         Assert.Empty(Outputs.Delivered);
     }
 
@@ -93,8 +95,8 @@ public sealed class EndSearchTests : DriverFixture
 
         Run(4200);
 
-        UnconfirmedTip tip = Assert.Single(Driver.FoundEnd!.Unconfirmed);
-        Assert.Equal((1UL, Ahead, 1UL, 2UL, null), (End, tip.Witness, tip.First.Value, tip.Last.Value, Driver.FoundEnd.Stuck));
+        UnconfirmedTip tip = Assert.Single(FoundEnd!.Unconfirmed);
+        Assert.Equal((1UL, Ahead, 1UL, 2UL, null), (End, tip.Witness, tip.First.Value, tip.Last.Value, FoundEnd.Stuck));
     }
 
     [Fact]
@@ -104,8 +106,8 @@ public sealed class EndSearchTests : DriverFixture
         ListAll(_batches[0]);
         Run(4300);
 
-        Assert.Single(Outputs.StartedFrom!.Positions);
-        Assert.Single(Driver.FoundEnd!.Unconfirmed);
+        Assert.Single(FoundEnd!.Positions.Positions);
+        Assert.Single(FoundEnd!.Unconfirmed);
     }
 
     [Fact]
@@ -116,7 +118,7 @@ public sealed class EndSearchTests : DriverFixture
         Serve(Ahead, _batches[1..]);
         Run(15_200);
 
-        Assert.Equal(_batches[1].Reference.Slot, Driver.FoundEnd?.Stuck);
+        Assert.Equal(_batches[1].Reference.Slot, FoundEnd?.Stuck);
     }
 
     [Fact]
@@ -184,7 +186,7 @@ public sealed class EndSearchTests : DriverFixture
     private void SearchByQuorum()
     {
         Outputs.Open.Clear();
-        Driver = NewDriver(Options with { From = StartFrom.Latest, IsEndSearch = true, RequireQuorum = true });
+        Driver = new EndSearchDriver(SetupOf(Options with { RequireQuorum = true }));
         Run(100);
     }
 

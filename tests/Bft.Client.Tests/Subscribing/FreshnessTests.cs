@@ -59,7 +59,7 @@ public sealed class FreshnessTests : DriverFixture
         TipFromAll(Cluster.Stream(1).Append()); // which nobody serves
         Run(900, Server);
 
-        Driver.OnTaken(Options.QueueBytesMax);
+        Driver.Credit.Remove(Options.QueueBytesMax);
         Run(500, Server);
 
         Assert.Equal(Server, Outputs.Serving);
@@ -273,7 +273,7 @@ public sealed class FreshnessTests : DriverFixture
 
         Assert.Equal(Server, Outputs.Serving);
         Assert.Equal(starts, Outputs.Starts.Count);
-        Driver.OnTaken(Outputs.Delivered.Sum(delivery => ReceiverDriver.CostOf(delivery.Batch)));
+        Driver.Credit.Remove(Outputs.Delivered.Sum(delivery => ReceiverDriver.CostOf(delivery.Batch)));
         Run(3000);
         Assert.True(Outputs.Starts.Count > starts);
         Assert.Equal(Outputs.Delivered[^1].Batch.Sequence.Following, Outputs.Starts[^1].Cursors[0].Sequence);

@@ -21,7 +21,7 @@ public sealed class ReceiverDriverTests : DriverFixture
         ReceivedFrame received = Driver.NewValidator().Read(Server, SubscriptionChannel.Bodies, body);
         Assert.Equal(100, Driver.Credit.Bytes);
 
-        Driver.Drop(received);
+        received.Drop(Driver.Credit);
 
         Assert.Equal(0, Driver.Credit.Bytes);
         Assert.Throws<ObjectDisposedException>(() => memory.Memory);
@@ -307,7 +307,7 @@ public sealed class ReceiverDriverTests : DriverFixture
 
         using CursorStore cursor = CursorStore.Open(FileDisk.At(data.Path), new JournalId(7), start.Topic);
         cursor.Begin(start);
-        Driver = new ReceiverDriver(Cluster.Committee, Ed25519.Instance, start.Topic, cursor, Options, chance: 7, Outputs);
+        Driver = NewDriver(Options, cursor);
         Run(20);
 
         IReadOnlyList<Slot> named = Outputs.Starts[^1].Cursors;

@@ -21,11 +21,14 @@ public abstract class DriverFixture : IDisposable
 
     private protected Host Outputs { get; } = new();
 
-    private protected ReceiverDriver Driver { get; set; }
+    private protected ReaderDriver Driver { get; set; }
 
     private protected long Now { get; private set; } = 1000;
 
-    private protected ReceiverDriver NewDriver(SubscriptionOptions options) => new(Cluster.Committee, Ed25519.Instance, new Topic("orders"), null, options, chance: 7, Outputs);
+    private protected ReceiverDriver NewDriver(SubscriptionOptions options, CursorStore? cursor = null) => new(SetupOf(options), cursor, Outputs);
+
+    private protected ReaderSetup SetupOf(SubscriptionOptions options) =>
+        new(Cluster.Committee, Ed25519.Instance, new Topic("orders"), options, Chance: 7, Outputs);
 
     /// <summary>Ticks of 20 ms, as the host's; what the driver dials is opened at once, and witnesses say that they are alive.</summary>
     private protected void Run(int milliseconds, params WitnessIndex[] silent)
@@ -100,7 +103,7 @@ public abstract class DriverFixture : IDisposable
         GC.SuppressFinalize(this);
     }
 
-    internal sealed class Host : IReceiverOutputs
+    internal sealed class Host : ICallOutputs, IDeliveryOutputs
     {
         public List<(WitnessIndex Witness, SubscriptionChannel Channel)> Open { get; } = [];
 
@@ -127,7 +130,7 @@ public abstract class DriverFixture : IDisposable
 
         public WitnessIndex? Serving => Open.Where(open => open.Channel == SubscriptionChannel.Bodies).Select(open => (WitnessIndex?)open.Witness).SingleOrDefault();
 
-        void IReceiverOutputs.Open(WitnessIndex witness, StartFrame start, SubscriptionChannel channel)
+        void ICallOutputs.Open(WitnessIndex witness, StartFrame start, SubscriptionChannel channel)
         {
             Assert.DoesNotContain((witness, channel), Open);
             Open.Add((witness, channel));
@@ -150,6 +153,14 @@ public abstract class DriverFixture : IDisposable
         {
             Delivered.Add(covered);
             Told.Add(covered.Batch.Reference);
+        }
+
+        public void Skipped(SlotsSkipped gap) => Notify(gap);
+
+        public void BeyondEnd(PositionBeyondEnd position) => Notify(position);
+
+        public void Purged(Purge purge)
+        {
         }
 
         public void Forked(Fork fork, IReadOnlyList<VerifiedEvidence> evidence) => (Fork, Evidence) = (fork, evidence);

@@ -181,19 +181,17 @@ internal sealed class DirectoryFollower
         SubscriptionOptions options = onlyOwn
             ? await PassingOthersAsync(copy, cancellationToken).ConfigureAwait(false)
             : new() { StartAt = copy.Cursor.Copy(), UntilEnd = true };
-        Subscription subscription =
-            await _client.SubscribeAsync(ClusterDirectory.Topic, options with { AllowGaps = true }, cancellationToken)
-                .ConfigureAwait(false);
-        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+        TopicReader reader = await TopicReader.OpenAsync(_client, ClusterDirectory.Topic, options with { AllowGaps = true }, cancellationToken)
+            .ConfigureAwait(false);
+        await using (reader.ConfigureAwait(false))
         {
-            if (copy.Cursor.Positions.Keys.Any(stream => !subscription.End!.Positions.ContainsKey(stream)))
+            if (copy.Cursor.Positions.Keys.Any(stream => !reader.Source.End!.Positions.ContainsKey(stream)))
             {
                 return false;
             }
 
-            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
+            await foreach (DeliveredBatch batch in reader.ReadAllAsync(cancellationToken).Batches().ConfigureAwait(false))
             {
-                cancellationToken.ThrowIfCancellationRequested();
                 VerifiedBatch read = batch.Covered.Batch;
                 List<DirectoryEvent> events =
                     copy.State.Read(read.Statement.Statement, read.Body, _client.Cluster.Committee, out _);

@@ -67,16 +67,9 @@ public sealed class ClientReceipts
         Cursor end = new(topic);
         end.Set(position.Stream, new CursorPosition(position.Sequence.Following));
         start.Set(position.Stream, new CursorPosition(position.Sequence));
-        SubscriptionOptions options = new() { StartAt = start, Until = end, KnownEnd = end, ExpectsGaps = true, QueueBytesMax = 1 };
-        Subscription subscription = await _client.SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
-        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
-        {
-            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
-            {
-                return position.Index < batch.Count ? batch : null;
-            }
-        }
-
-        return null;
+        SubscriptionOptions options = new() { StartAt = start, Until = end, KnownEnd = end, QueueBytesMax = 1 };
+        DeliveredBatch? batch = await _client.ReadAsync(topic, options, cancellationToken).Batches()
+            .FirstOrDefaultAsync(cancellationToken).ConfigureAwait(false);
+        return position.Index < batch?.Count ? batch : null;
     }
 }

@@ -190,40 +190,36 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
     {
         Dictionary<StreamId, CredibleStream> behind =
             round.Streams.Where(stream => NextOf(stream.Header) < stream.Due).ToDictionary(stream => stream.Header.Id);
-        SubscriptionOptions options = new() { StartAt = _next.Copy(), ExpectsGaps = true, HasForeignStart = true, QueueBytesMax = TurnBytes };
-        Subscription subscription = await relay.Client.SubscribeAsync(topic.Name, options, turn.Token).ConfigureAwait(false);
-        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+        SubscriptionOptions options = new() { StartAt = _next.Copy(), QueueBytesMax = TurnBytes };
+        await foreach (DeliveredBatch batch in relay.Client.ReadAsync(topic.Name, options, turn.Token).Batches().ConfigureAwait(false))
         {
-            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(turn.Token).ConfigureAwait(false))
+            if (batch.Sequence < NextOf(batch.Header))
             {
-                if (batch.Sequence < NextOf(batch.Header))
-                {
-                    continue;
-                }
+                continue;
+            }
 
-                if (!IsNext(batch.Statement))
-                {
-                    // Something before it was deleted, and the reader believes that only from heads.
-                    return;
-                }
+            if (!IsNext(batch.Statement))
+            {
+                // Something before it was deleted, and the reader believes that only from heads.
+                return;
+            }
 
-                if (output.Length == 0)
-                {
-                    turn.CancelAfter(Turn);
-                }
+            if (output.Length == 0)
+            {
+                turn.CancelAfter(Turn);
+            }
 
-                ReceivedBatch covered = batch.Covered;
-                Add(covered);
-                covered.Batch.BodyOwner?.Dispose();
-                if (behind.TryGetValue(batch.Header.Id, out CredibleStream stream) && NextOf(batch.Header) >= stream.Due)
-                {
-                    behind.Remove(batch.Header.Id);
-                }
+            ReceivedBatch covered = batch.Covered;
+            Add(covered);
+            covered.Batch.BodyOwner?.Dispose();
+            if (behind.TryGetValue(batch.Header.Id, out CredibleStream stream) && NextOf(batch.Header) >= stream.Due)
+            {
+                behind.Remove(batch.Header.Id);
+            }
 
-                if (behind.Count == 0 || output.Length >= TurnBytes)
-                {
-                    return;
-                }
+            if (behind.Count == 0 || output.Length >= TurnBytes)
+            {
+                return;
             }
         }
     }

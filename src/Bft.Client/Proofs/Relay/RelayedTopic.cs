@@ -95,15 +95,11 @@ internal sealed class RelayedTopic : IAsyncDisposable
 
     private async Task ReadAsync()
     {
-        SubscriptionOptions options = new() { From = StartFrom.Latest, ExpectsGaps = true };
-        Subscription subscription = await _relay.Client.SubscribeAsync(Name, options, _over.Token).ConfigureAwait(false);
-        await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+        SubscriptionOptions options = new() { From = StartFrom.Latest };
+        await foreach (DeliveredBatch batch in _relay.Client.ReadAsync(Name, options, _over.Token).Batches().ConfigureAwait(false))
         {
-            await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(_over.Token).ConfigureAwait(false))
-            {
-                Add(CopyOf(batch));
-                _arrived.Set();
-            }
+            Add(CopyOf(batch));
+            _arrived.Set();
         }
     }
 

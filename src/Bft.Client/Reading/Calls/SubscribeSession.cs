@@ -9,7 +9,7 @@ using Grpc.Core;
 namespace Bft.Client;
 
 /// <summary>One call to one witness: dials, reads, verifies what is read, and tells the loop.</summary>
-internal sealed class SubscribeSession(WitnessConnection connection, SessionOpener session, SubscriberLoop loop, StartFrame start, SubscriptionChannel channel, CancellationToken ending)
+internal sealed class SubscribeSession(WitnessConnection connection, SessionOpener session, ReaderLoop loop, StartFrame start, SubscriptionChannel channel, CancellationToken ending)
 {
     /// <summary>Dial permit, connection, session and start each have a <see cref="WitnessConnection.ConnectTimeout"/> at most, or all of them these together: nobody else serves meanwhile.</summary>
     private const int OpeningTimeouts = 3;
@@ -101,7 +101,7 @@ internal sealed class SubscribeSession(WitnessConnection connection, SessionOpen
             catch (OperationCanceledException)
             {
                 // The session is closed while its last frame waits for the loop: the room that it took is free again.
-                loop.Driver.Drop(received);
+                received.Drop(loop.Driver.Credit);
                 throw;
             }
 
@@ -147,7 +147,7 @@ internal sealed class SubscribeSession(WitnessConnection connection, SessionOpen
         }
     }
 
-    private void OnOpened(ReceiverDriver driver)
+    private void OnOpened(ReaderDriver driver)
     {
         if (loop.IsOpen(this))
         {
@@ -155,24 +155,24 @@ internal sealed class SubscribeSession(WitnessConnection connection, SessionOpen
         }
     }
 
-    private void OnReceived(ReceiverDriver driver, in ReceivedFrame received)
+    private void OnReceived(ReaderDriver driver, in ReceivedFrame received)
     {
         if (loop.IsOpen(this))
         {
             if (received.Frame is EndFrame { Reason: EndReason.Faulted } end)
             {
-                ((IReceiverOutputs)loop).Notify(new RecordUnreadable(Witness, start.Topic, PlainText.Escape(end.Text)));
+                loop.Notify(new RecordUnreadable(Witness, start.Topic, PlainText.Escape(end.Text)));
             }
 
             driver.OnReceived(received);
         }
         else
         {
-            driver.Drop(received);
+            received.Drop(driver.Credit);
         }
     }
 
-    private void OnOver(ReceiverDriver driver, string reason, bool isRefusal, bool isFull)
+    private void OnOver(ReaderDriver driver, string reason, bool isRefusal, bool isFull)
     {
         if (loop.IsOpen(this))
         {

@@ -11,7 +11,7 @@ namespace Bft.Client;
 /// Writes certificates back to witnesses that seem to lack them, and sends the batches that they then request (R5).
 /// This is rare, so a call to a witness stays open only while there is something to send.
 /// </summary>
-/// <remarks>The subscriber loop calls <see cref="Send"/>, and replies are posted to that loop.</remarks>
+/// <remarks>The reader's loop calls <see cref="Send"/>, and replies are posted to that loop.</remarks>
 internal sealed class WriteBackSender(IReadOnlyList<WitnessConnection> connections, SessionOpener session, Func<ReceiverInput, CancellationToken, ValueTask> post, Func<WitnessIndex, Allowance> allowanceOf)
 {
     /// <summary>By default this allows two minutes, in which a largest batch passes a line of 300 kbit/s.</summary>

@@ -63,6 +63,9 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     /// <summary>What is committed.</summary>
     public Cursor Cursor { get; }
 
+    /// <summary>R12: in the run that has made the cursor, the end of each stream that it reads from the oldest batch on.</summary>
+    public Cursor? EndWhenBegun { get; set; }
+
     /// <summary>No earlier run used it.</summary>
     public bool IsNew { get; }
 

@@ -11,11 +11,21 @@ namespace Bft.Client;
 internal sealed class PositionGuard(Topic topic, SubscriptionOptions options, CursorStore? cursor)
 {
     private readonly HashSet<StreamId> _read = []; // bound: the topic's streams
+    private SubscriptionException? _stop;
+    private bool _hasToldStop;
 
-    /// <summary>Why nothing more may be delivered, or null.</summary>
-    public SubscriptionException? Stop { get; private set; }
+    /// <summary>Whether nothing more may be delivered.</summary>
+    public bool IsStopped => _stop is not null;
 
-    private bool IsOn => options.StopsAtGaps && (cursor is not null || options.StartAt is not null);
+    private bool IsOn => !options.AllowGaps && (cursor is not null || options.StartAt is not null);
+
+    /// <summary>Returns the reason for a stop, the first time that it is asked after one.</summary>
+    public SubscriptionException? TakeNewStop()
+    {
+        SubscriptionException? news = _hasToldStop ? null : _stop;
+        _hasToldStop = IsStopped;
+        return news;
+    }
 
     public void OnDelivered(StreamId stream)
     {
@@ -31,9 +41,9 @@ internal sealed class PositionGuard(Topic topic, SubscriptionOptions options, Cu
     {
         if (IsOn && !IsAccepted(gap, restores))
         {
-            Stop ??= new CursorGapException(topic, options.CursorName, gap);
+            _stop ??= new CursorGapException(topic, options.CursorName, gap);
         }
-        else if (Stop is null)
+        else if (!IsStopped)
         {
             // Nothing is committed in a stream that is deleted to its end, so the next run meets the same gap.
             cursor?.AcceptGap(gap.Stream, gap.Floor);
@@ -45,7 +55,7 @@ internal sealed class PositionGuard(Topic topic, SubscriptionOptions options, Cu
     {
         if (IsOn && !(cursor is null ? IsAccepted(gap, restores: 0) : gap.Floor <= cursor.AcceptedWithheldOf(gap.Stream)))
         {
-            Stop ??= new CursorGapException(topic, options.CursorName, gap);
+            _stop ??= new CursorGapException(topic, options.CursorName, gap);
         }
     }
 
@@ -54,7 +64,7 @@ internal sealed class PositionGuard(Topic topic, SubscriptionOptions options, Cu
     {
         if (IsOn && batches.Count > 0)
         {
-            Stop ??= new CursorAheadException(topic, options.CursorName, batches);
+            _stop ??= new CursorAheadException(topic, options.CursorName, batches);
         }
     }
 
@@ -73,7 +83,7 @@ internal sealed class PositionGuard(Topic topic, SubscriptionOptions options, Cu
 #endif
 
         // Retention goes on while a new cursor looks for the oldest batch that is kept.
-        bool isBeforeStart = _read.Count == 0 && gap.Floor <= options.EndWhenBegun?.PositionOf(gap.Stream).Next;
+        bool isBeforeStart = _read.Count == 0 && gap.Floor <= cursor.EndWhenBegun?.PositionOf(gap.Stream).Next;
         return isBeforeStart || gap.Floor <= cursor.AcceptedFloorOf(gap.Stream) || (gap.IsLost && restores <= cursor.AcceptedRestores);
     }
 }

@@ -148,12 +148,11 @@ public sealed class SavedCursors
     {
         ArgumentNullException.ThrowIfNull(position);
         bool isOrdered = _client.Cluster.OrderOf(position.Topic) is { } order && position.Positions.ContainsKey(new StreamId(order));
-        return isOrdered ? Task.CompletedTask : _client.CheckHistoryAsync(position, name, cancellationToken);
+        return isOrdered ? Task.CompletedTask : _client.History.CheckAsync(position, name, cancellationToken);
     }
 
     /// <summary>R12: what is gone when a cursor begins is no loss to it, unless it was told to begin right there.</summary>
-    /// <returns>The end of each stream whose gap was looked for.</returns>
-    internal async Task<Cursor> AcceptEarlierGapsAsync(
+    internal async Task AcceptEarlierGapsAsync(
         CursorStore store, Topic topic, SubscriptionOptions start, CancellationToken cancellationToken)
     {
         Cursor end = new(topic);
@@ -175,7 +174,7 @@ public sealed class SavedCursors
         }
 
         store.AcceptRestores(_client.Cluster.Committee.Restores.Count);
-        return end;
+        store.EndWhenBegun = end;
     }
 
     /// <summary>O7: an ordered cursor holds a position in the order, and any other holds one for each stream.</summary>

@@ -6,7 +6,7 @@ using Bft.Wire.Frames;
 namespace Bft.Client;
 
 /// <summary>How far one subscription at one witness is, as the driver knows it.</summary>
-internal sealed class SubscriptionLink(SubscriptionChannel channel, ulong chance, IReceiverOutputs outputs, LineSpeeds speeds)
+internal sealed class SubscriptionLink(SubscriptionChannel channel, ulong chance, ICallOutputs outputs, LineSpeeds speeds)
 {
     private readonly RedialTimer _redial = new(chance);
     private long? _openedAt;

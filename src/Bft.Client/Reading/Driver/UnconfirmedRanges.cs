@@ -4,9 +4,9 @@ using Bft.Wire.Frames;
 
 namespace Bft.Client;
 
-/// <summary>E9: holds what the serving witness sends, in order, while a range of an earlier epoch waits for f + 1 members to confirm it.</summary>
+/// <summary>E9: keeps what the serving witness sends, in order, while a range of an earlier epoch waits for f + 1 members to confirm it.</summary>
 /// <remarks>The frames count against the subscription's credit, which bounds them.</remarks>
-internal sealed class UnconfirmedRanges(Committee committee, ByteCredit credit, IReceiverOutputs outputs)
+internal sealed class UnconfirmedRanges(Committee committee, ByteCredit credit, ICallOutputs outputs)
 {
     /// <summary>What a frame counts for beside its body, for itself and for each of its statements.</summary>
     private const int FrameBytes = 512;
@@ -17,7 +17,7 @@ internal sealed class UnconfirmedRanges(Committee committee, ByteCredit credit, 
     /// <summary>The time since which the first frame has waited, or null if none does.</summary>
     public long? WaitingSinceMs { get; private set; }
 
-    public bool TryHold(in ReceivedFrame received, long nowMs)
+    public bool TryKeep(in ReceivedFrame received, long nowMs)
     {
         if (received.Channel != SubscriptionChannel.Bodies || (IsConfirmed(received) && _waiting.Count == 0))
         {
@@ -56,13 +56,13 @@ internal sealed class UnconfirmedRanges(Committee committee, ByteCredit credit, 
     }
 
     /// <summary>The call has ended, so its frames are dropped.</summary>
-    public void Clear(Action<ReceivedFrame> drop)
+    public void Clear()
     {
         WaitingSinceMs = null;
         while (_waiting.TryDequeue(out ReceivedFrame received))
         {
             credit.Remove(CostOf(received));
-            drop(received);
+            received.Drop(credit);
         }
     }
 

@@ -15,16 +15,14 @@ internal sealed class WatchedWitnesses
     private readonly SubscriptionLink[] _links;
     private WitnessIndex _next;
 
-    public WatchedWitnesses(
-        Committee committee, Topic topic, TimeSpan silenceMax, ulong chance, WitnessIndex first, IReceiverOutputs outputs,
-        LineSpeeds speeds, int places)
+    public WatchedWitnesses(ReaderSetup setup, WitnessIndex first, LineSpeeds speeds, int places)
     {
-        _committee = committee;
-        _topic = topic;
-        _silenceMax = silenceMax;
+        _committee = setup.Committee;
+        _topic = setup.Topic;
+        _silenceMax = setup.Options.SilenceMax;
         _next = first;
         _links = [.. Enumerable.Range(1, places)
-            .Select(place => new SubscriptionLink(SubscriptionChannel.Tips, unchecked(chance + (ulong)place), outputs, speeds))];
+            .Select(place => new SubscriptionLink(SubscriptionChannel.Tips, unchecked(setup.Chance + (ulong)place), setup.Outputs, speeds))];
     }
 
     /// <summary>Null when the witness is not watched.</summary>

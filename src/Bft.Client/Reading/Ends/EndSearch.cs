@@ -56,7 +56,7 @@ internal sealed class EndSearch(long turnMs)
     private const long EarnedPerBatchMs = 20;
     private const long BytesPerEarnedMs = 128;
 
-    private readonly OrderedDictionary<StreamId, Claims> _open = []; // bound: the tips that the witnesses listed
+    private readonly OrderedDictionary<StreamId, ShownTips> _open = []; // bound: the tips that the witnesses listed
     private Cursor? _end;
     private WitnessSet _hadTurn;
     private long _turnLeftMs;
@@ -65,7 +65,7 @@ internal sealed class EndSearch(long turnMs)
     private long? _tickedAt;
 
     /// <summary>The witness whose turn it is to serve.</summary>
-    public WitnessIndex? Claimant { get; private set; }
+    public WitnessIndex? Server { get; private set; }
 
     /// <summary>Null until the search is over.</summary>
     public TopicEnd? Result { get; private set; }
@@ -77,16 +77,16 @@ internal sealed class EndSearch(long turnMs)
     /// <param name="shown">The verified tips, and whether each is of the present epoch.</param>
     public void Begin(Cursor agreed, IEnumerable<(WitnessIndex From, Slot Tip, bool IsOfEpoch)> shown)
     {
-        (_hadTurn, Claimant, _handOverLeftMs, _stuckForMs) = (WitnessSet.Empty, null, HandOverMs, 0);
+        (_hadTurn, Server, _handOverLeftMs, _stuckForMs) = (WitnessSet.Empty, null, HandOverMs, 0);
         _end ??= new Cursor(agreed.Topic);
         foreach ((StreamId stream, CursorPosition position) in agreed.Positions)
         {
             Raise(stream, position);
         }
 
-        foreach (Claims claims in _open.Values)
+        foreach (ShownTips open in _open.Values)
         {
-            claims.Proven = null;
+            open.Proven = null;
         }
 
         foreach ((WitnessIndex from, Slot tip, bool isOfEpoch) in shown.Where(one => one.Tip.Sequence >= EndOf(one.Tip.Stream)))
@@ -102,11 +102,11 @@ internal sealed class EndSearch(long turnMs)
                 Raise(tip.Stream, new CursorPosition(tip.Sequence.Following));
             }
 #endif
-            Claims claims = _open.TryGetValue(tip.Stream, out Claims? known) ? known : _open[tip.Stream] = new Claims();
-            claims.Tips.Add((from, tip.Sequence));
-            if (isOfEpoch && !(claims.Proven >= tip.Sequence))
+            ShownTips open = _open.TryGetValue(tip.Stream, out ShownTips? known) ? known : _open[tip.Stream] = new ShownTips();
+            open.Tips.Add((from, tip.Sequence));
+            if (isOfEpoch && !(open.Proven >= tip.Sequence))
             {
-                claims.Proven = tip.Sequence;
+                open.Proven = tip.Sequence;
             }
         }
 
@@ -119,7 +119,7 @@ internal sealed class EndSearch(long turnMs)
     /// <summary>A batch is held by f + 1 witnesses. Batches that are published meanwhile earn no time.</summary>
     public void OnDelivered(Slot slot, int bytes)
     {
-        if (_open.TryGetValue(slot.Stream, out Claims? claims) && slot.Sequence <= claims.Proven)
+        if (_open.TryGetValue(slot.Stream, out ShownTips? open) && slot.Sequence <= open.Proven)
         {
             long earnedMs = EarnedPerBatchMs + (bytes / BytesPerEarnedMs);
             _turnLeftMs = Math.Min(_turnLeftMs + earnedMs, turnMs);
@@ -134,7 +134,7 @@ internal sealed class EndSearch(long turnMs)
         _tickedAt = nowMs;
         if (Settle(role) is { } waiting)
         {
-            // The claimant has done its part, so its turn does not run out.
+            // The server has done its part, so its turn does not run out.
             (_handOverLeftMs, _stuckForMs) = (_handOverLeftMs - stepMs, _stuckForMs + stepMs);
             if (_handOverLeftMs <= 0)
             {
@@ -148,15 +148,15 @@ internal sealed class EndSearch(long turnMs)
 #if PLANTED
         _turnLeftMs = Crypto.Planted.Is("end-waits-for-any-tip") ? turnMs : _turnLeftMs;
 #endif
-        WitnessIndex[] claimants = [.. _open.Values.SelectMany(claims => claims.Tips).Select(tip => tip.From).Distinct()];
-        if (Claimant is { } present && _turnLeftMs > 0 && claimants.Contains(present))
+        WitnessIndex[] servers = [.. _open.Values.SelectMany(open => open.Tips).Select(tip => tip.From).Distinct()];
+        if (Server is { } present && _turnLeftMs > 0 && servers.Contains(present))
         {
             return;
         }
 
-        if (Array.FindIndex(claimants, witness => !_hadTurn.Contains(witness)) is >= 0 and int next)
+        if (Array.FindIndex(servers, witness => !_hadTurn.Contains(witness)) is >= 0 and int next)
         {
-            (Claimant, _hadTurn, _turnLeftMs) = (claimants[next], _hadTurn.With(claimants[next]), turnMs);
+            (Server, _hadTurn, _turnLeftMs) = (servers[next], _hadTurn.With(servers[next]), turnMs);
         }
         else
         {
@@ -172,19 +172,19 @@ internal sealed class EndSearch(long turnMs)
         Slot? waiting = null;
         for (int i = _open.Count - 1; i >= 0; i--)
         {
-            (StreamId stream, Claims claims) = _open.GetAt(i);
+            (StreamId stream, ShownTips open) = _open.GetAt(i);
             if (role.StoredTipOf(stream) is { } stored)
             {
-                Sequence highest = claims.Tips.Max(tip => tip.Sequence);
+                Sequence highest = open.Tips.Max(tip => tip.Sequence);
                 Raise(stream, new CursorPosition((stored < highest ? stored : highest).Following));
             }
 
-            claims.Tips.RemoveAll(tip => tip.Sequence < EndOf(stream));
-            if (claims.Tips.Count == 0)
+            open.Tips.RemoveAll(tip => tip.Sequence < EndOf(stream));
+            if (open.Tips.Count == 0)
             {
                 _open.RemoveAt(i);
             }
-            else if (role.WaitingForHandOver(stream) is { } batch && batch <= claims.Proven)
+            else if (role.WaitingForHandOver(stream) is { } batch && batch <= open.Proven)
             {
                 waiting = new Slot(stream, batch);
             }
@@ -211,7 +211,7 @@ internal sealed class EndSearch(long turnMs)
         Result = new TopicEnd(_end!, unconfirmed, stuck);
     }
 
-    private sealed class Claims
+    private sealed class ShownTips
     {
         public List<(WitnessIndex From, Sequence Sequence)> Tips { get; } = []; // bound: one for each witness and epoch
 

@@ -34,7 +34,7 @@ internal sealed class HistoryQueries(IHistoryHost host)
     /// <exception cref="EndNotReachedException">The topic goes on, and too few witnesses take its last batches.</exception>
     public async Task<TopicEnd> FindEndAsync(Topic topic, SubscriptionOptions reader, CancellationToken cancellationToken)
     {
-        SubscriptionOptions options = new() { From = StartFrom.Latest, IsEndSearch = true, SilenceMax = reader.SilenceMax };
+        SubscriptionOptions options = new() { SilenceMax = reader.SilenceMax };
         TopicEnd end = await host.SearchAsync(topic, options, cancellationToken).ConfigureAwait(false);
         if (end.Stuck is { } stuck)
         {
@@ -71,16 +71,16 @@ internal sealed class HistoryQueries(IHistoryHost host)
             }
         }
 
-        SubscriptionOptions options = new() { StartAt = start, Until = until, KnownEnd = end.Positions, ExpectsGaps = true };
+        SubscriptionOptions options = new() { StartAt = start, Until = until, KnownEnd = end.Positions, AllowGaps = true };
         await host.ReadAsync(position.Topic, options, static _ => { }, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>R11: finds an end that the whole lists of n − f witnesses do not go beyond.</summary>
     public Task<TopicEnd> FindQuorumEndAsync(Topic topic, CancellationToken cancellationToken) =>
-        host.SearchAsync(topic, new() { From = StartFrom.Latest, IsEndSearch = true, RequireQuorum = true }, cancellationToken);
+        host.SearchAsync(topic, new SubscriptionOptions { RequireQuorum = true }, cancellationToken);
 
     /// <summary>Replaces the options that need the witnesses' answers with the positions that they stand for.</summary>
-    public async Task<SubscriptionOptions> ResolveAsync(Topic topic, SubscriptionOptions options, CursorStore? saved, CancellationToken cancellationToken)
+    public async Task<ReadPlan> ResolveAsync(Topic topic, SubscriptionOptions options, CursorStore? saved, CancellationToken cancellationToken)
     {
         // R12 guards the application's own position, and not one that is found here.
         options = options with { AllowGaps = options.AllowGaps || options is { CursorName: null, StartAt: null } };
@@ -90,9 +90,10 @@ internal sealed class HistoryQueries(IHistoryHost host)
             ? await PositionsSinceAsync(topic, since, cancellationToken).ConfigureAwait(false)
             : options.StartAt;
         bool isFromEnd = !isResumed && options.From == StartFrom.Latest && (options.UntilEnd || options.Until is not null);
+        TopicEnd? end = null;
         if (options.UntilEnd || tail is not null || isFromEnd)
         {
-            TopicEnd end = await FindEndAsync(topic, options, cancellationToken).ConfigureAwait(false);
+            end = await FindEndAsync(topic, options, cancellationToken).ConfigureAwait(false);
             CheckPosition(saved?.Cursor ?? options.StartAt, end, saved, options);
             start = tail is { } count ? await PositionsOfTailAsync(end.Positions, count, options, cancellationToken).ConfigureAwait(false)
                 : isFromEnd ? end.Positions
@@ -102,13 +103,11 @@ internal sealed class HistoryQueries(IHistoryHost host)
                 From = isFromEnd ? StartFrom.Earliest : options.From,
                 Until = options.UntilEnd ? end.Positions : options.Until,
                 KnownEnd = end.Positions,
-                KnownPurge = end.PurgedUpTo,
-                UnconfirmedTips = end.Unconfirmed,
             };
         }
 
         // The subscription reads these for as long as it runs, and the application may go on changing its own.
-        return options with
+        options = options with
         {
             StartAt = start?.Copy(),
             Until = options.Until?.Copy(),
@@ -118,6 +117,7 @@ internal sealed class HistoryQueries(IHistoryHost host)
             Since = null,
             UntilEnd = false,
         };
+        return new ReadPlan(topic, options, end);
     }
 
     private void CheckPosition(Cursor? position, TopicEnd end, CursorStore? saved = null, SubscriptionOptions? reader = null)
@@ -131,7 +131,7 @@ internal sealed class HistoryQueries(IHistoryHost host)
         // R12: only the end of the present epoch has a digest, and a stream that a restore has closed is older (B2).
         Slot[] open = Array.FindAll(lost, batch =>
             end.Positions.Positions.TryGetValue(batch.Stream, out CursorPosition at) && (!end.IsAfterRestore || at.Last != default));
-        if (reader is { StopsAtGaps: true } && open.Length > 0)
+        if (reader is { AllowGaps: false } && open.Length > 0)
         {
             throw new CursorAheadException(position.Topic, reader.CursorName, open);
         }
@@ -195,7 +195,7 @@ internal sealed class HistoryQueries(IHistoryHost host)
 
     private async Task<Cursor> PositionsOfTailAsync(Cursor end, int count, SubscriptionOptions reader, CancellationToken cancellationToken)
     {
-        SubscriptionOptions options = new() { Until = end, KnownEnd = end, Subjects = reader.Subjects, SilenceMax = reader.SilenceMax, IsTailSearch = true };
+        SubscriptionOptions options = new() { Until = end, KnownEnd = end, Subjects = reader.Subjects, SilenceMax = reader.SilenceMax, AllowGaps = true };
         TailSearch search = new(end, count);
         while (search.Start is null)
         {

@@ -20,10 +20,10 @@ internal interface IHistoryHost
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     Task<Listings> ListAsync(QueryFrame query, CancellationToken cancellationToken);
 
-    /// <summary>Runs a subscription that searches for the end, until it has found it.</summary>
+    /// <summary>Runs an <see cref="EndSearchDriver"/> until it has found the end.</summary>
     Task<TopicEnd> SearchAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken);
 
-    /// <summary>Runs a subscription to its end.</summary>
+    /// <summary>Reads to the end that the options name, and tells nobody of gaps and purges.</summary>
     Task ReadAsync(Topic topic, SubscriptionOptions options, Action<DeliveredBatch> onBatch, CancellationToken cancellationToken);
 
     void Notify(ClientNotice notice);

@@ -5,7 +5,7 @@ using Bft.Protocol.Model;
 namespace Bft.Messaging;
 
 /// <summary>Turns a subscription into messages that are copies and are acknowledged one by one.</summary>
-internal static class TopicReader
+internal static class AcknowledgedReading
 {
     public static async IAsyncEnumerable<ReceivedMessage> ReadAsync(
         MessageBus bus, Topic topic, ReadOptions options, Predicate<ReceivedMessage>? isWanted,

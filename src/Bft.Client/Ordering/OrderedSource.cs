@@ -1,35 +1,26 @@
 using System.Threading.Channels;
-using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Ordering;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Client;
 
-/// <summary>Feeds a subscription from an <see cref="OrderedReader"/>, and says why when the order is stalled.</summary>
-internal sealed class OrderedLoop : IDeliverySource
+/// <summary>Runs an <see cref="OrderedReader"/> and queues what it delivers. It says why when the order is stalled.</summary>
+internal sealed class OrderedSource(CursorStore? cursor, CancellationTokenSource ending) : IDeliverySource
 {
     private readonly Channel<DeliveryInOrder> _deliveries = Channel.CreateBounded<DeliveryInOrder>(4);
-    private readonly BftClient _client;
-    private readonly SubscriptionOptions _options;
-    private readonly CursorStore? _cursor;
+    private Task _running = Task.CompletedTask;
     private long _waitingBytes;
-
-    private OrderedLoop(BftClient client, SubscriptionOptions options, CursorStore? cursor)
-    {
-        _client = client;
-        _options = options;
-        _cursor = cursor;
-        Filter = options.ToFilter();
-    }
 
     public ChannelReader<DeliveryInOrder> Deliveries => _deliveries.Reader;
 
-    public bool IsFollowed => _options.IsFollowed;
+    public required Cursor Start { get; init; }
+
+    public Cursor? End { get; init; }
+
+    public IReadOnlyList<UnconfirmedTip> UnconfirmedTips { get; init; } = [];
 
     public bool HasReachedEnd { get; private set; }
-
-    public SubjectFilter? Filter { get; }
 
     public long WaitingBytes => Volatile.Read(ref _waitingBytes);
 
@@ -41,9 +32,8 @@ internal sealed class OrderedLoop : IDeliverySource
         return cursor;
     }
 
-    public static async Task<Subscription> SubscribeAsync(
-        BftClient client, Topic topic, SubscriptionOptions options, CursorFile? cursor, Action<Subscription> onDisposed,
-        CancellationToken cancellationToken)
+    public static async Task<IDeliverySource> OpenAsync(
+        BftClient client, Topic topic, SubscriptionOptions options, CursorFile? cursor, CancellationToken cancellationToken)
     {
         OrderGenesis order = await OrderHost.FindAsync(client, topic, cancellationToken).ConfigureAwait(false);
         OrderPosition? position = cursor is { Store.IsNew: false } ? PositionOf(cursor.Store.Cursor, order, options.CursorName!)
@@ -62,15 +52,14 @@ internal sealed class OrderedLoop : IDeliverySource
                 await cursor.BeginAsync(start, isOrdered: true).ConfigureAwait(false);
             }
 
-            OrderedLoop loop = new(client, options, cursor?.Store);
-            Task running = Task.Run(() => loop.RunAsync(host, reader, ending.Token), CancellationToken.None);
-            return new Subscription(topic, client.Cluster.Limits, loop, cursor, start, ending, running, onDisposed)
+            OrderedSource source = new(cursor?.Store, ending)
             {
+                Start = start,
                 End = options.UntilEnd ? reader.Head.Positions : null,
-                Directory = client.Committees.Directory,
-                OnPurged = SubscriptionFactory.PurgeHandlerOf(options, client.Notify),
                 UnconfirmedTips = options.UntilEnd ? reader.Head.Unconfirmed : [],
             };
+            source._running = Task.Run(() => source.RunAsync(reader, new StallWatch(client, topic)), CancellationToken.None);
+            return source;
         }
         catch
         {
@@ -82,6 +71,13 @@ internal sealed class OrderedLoop : IDeliverySource
 
     public void OnTaken(long bytes) => Interlocked.Add(ref _waitingBytes, -bytes);
 
+    public async ValueTask DisposeAsync()
+    {
+        await ending.CancelAsync().ConfigureAwait(false);
+        await _running.ConfigureAwait(false);
+        ending.Dispose();
+    }
+
     private static OrderPosition PositionOf(Cursor saved, OrderGenesis order, string name)
     {
         StreamId own = new(order.Id);
@@ -90,18 +86,17 @@ internal sealed class OrderedLoop : IDeliverySource
             : throw new OrderException(order.Topic, $"the cursor '{name}' belongs to an earlier order of it. Reset the cursor, or delete it.");
     }
 
-    private async Task RunAsync(OrderHost host, OrderedReader reader, CancellationToken ending)
+    private async Task RunAsync(OrderedReader reader, StallWatch stall)
     {
         Exception? failure = null;
-        StallWatch stall = new(_client, host.Chain.Genesis.Topic);
         try
         {
             while (await reader.NextAsync().ConfigureAwait(false) is var (item, placement))
             {
-                await stall.CheckAsync(item is null && reader.HasUnordered, item is null && reader.LacksCut, ending).ConfigureAwait(false);
+                await stall.CheckAsync(item is null && reader.HasUnordered, item is null && reader.LacksCut, ending.Token).ConfigureAwait(false);
                 if (DeliveryOf(item, placement) is { } delivery)
                 {
-                    await _deliveries.Writer.WriteAsync(delivery, ending).ConfigureAwait(false);
+                    await _deliveries.Writer.WriteAsync(delivery, ending.Token).ConfigureAwait(false);
                 }
             }
 
@@ -125,16 +120,14 @@ internal sealed class OrderedLoop : IDeliverySource
         if (placement is { CursorSlot: var slot })
         {
             Interlocked.Add(ref _waitingBytes, item!.Bytes);
-            return new DeliveryInOrder(item.Batch!.Value, _cursor?.MayBeRepeat(slot.Stream, slot.Sequence) == true) { Placement = placement };
+            return new DeliveryInOrder(item.Batch!.Value, cursor?.MayBeRepeat(slot.Stream, slot.Sequence) == true) { Placement = placement };
         }
 
-        if (item?.Gap is not { } gap)
+        return item switch
         {
-            return item is null ? null : new DeliveryInOrder(default!, false, item.Purge);
-        }
-
-        _client.Notify(gap);
-        _options.OnSkipped?.Invoke(gap);
-        return IsFollowed ? new DeliveryInOrder(default!, false, Gap: new QueuedGap(gap)) : null;
+            { Gap: { } gap } => new DeliveryInOrder { Gap = new QueuedGap(gap) },
+            { Purge: { } purge } => new DeliveryInOrder { Purge = purge },
+            _ => null,
+        };
     }
 }

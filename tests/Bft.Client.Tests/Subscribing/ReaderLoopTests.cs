@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Bft.Client.Tests.Support;
+using Bft.Configuration;
 using Bft.Node.Tests.Support;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
@@ -12,7 +13,7 @@ using Bft.Wire.Frames;
 namespace Bft.Client.Tests.Subscribing;
 
 /// <summary>The loop around the driver, and its calls to a witness that serves what the test says. Nobody else is there.</summary>
-public sealed class SubscriberLoopTests : IAsyncDisposable
+public sealed class ReaderLoopTests : IAsyncDisposable
 {
     private static readonly WitnessIndex Server = new(0);
 
@@ -22,19 +23,20 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
     private readonly SemaphoreSlim _reached = new(0);
     private readonly ConcurrentQueue<ClientNotice> _notices = [];
     private readonly WitnessConnection[] _connections;
-    private readonly SubscriberLoop _loop;
-    private Task _running = Task.CompletedTask;
+    private readonly WitnessSource _source;
+    private readonly ReaderLoop _loop;
 
-    public SubscriberLoopTests()
+    public ReaderLoopTests()
     {
         _connections = [.. _cluster.File.Witnesses.Select(witness => new WitnessConnection(witness, _cluster.File.Limits, TimeSpan.FromSeconds(5), _ => { }))];
-        _loop = NewLoop("orders");
+        _source = NewSource("orders");
+        _loop = _source.Loop;
     }
 
     public async ValueTask DisposeAsync()
     {
         await _ending.CancelAsync();
-        await _running;
+        await _source.DisposeAsync();
         Array.ForEach(_connections, connection => connection.Dispose());
         await _cluster.DisposeAsync();
         _committee.Dispose();
@@ -45,13 +47,13 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
     [Fact]
     public void R4_new_subscriptions_spread_over_the_witnesses_that_none_has_had_to_leave()
     {
-        ((IReceiverOutputs)_loop).Notify(new WitnessLost(Server, "It is silent."));
+        ((ICallOutputs)_loop).Notify(new WitnessLost(Server, "It is silent."));
 
         Assert.Equal(
             _connections.Select(connection => connection.Witness).Except([Server]).ToHashSet(),
-            [.. Enumerable.Range(0, 200).Select(_ => SubscriberLoop.ChooseFirst(_connections)!.Value)]);
+            [.. Enumerable.Range(0, 200).Select(_ => ReaderLoop.ChooseFirst(_connections)!.Value)]);
         Array.ForEach(_connections, connection => connection.OnLost());
-        Assert.Null(SubscriberLoop.ChooseFirst(_connections));
+        Assert.Null(ReaderLoop.ChooseFirst(_connections));
     }
 
     /// <summary>A key has places for so many calls at each witness.</summary>
@@ -167,14 +169,14 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
         await _loop.PostAsync(
             _ =>
             {
-                IReceiverOutputs outputs = _loop;
+                ICallOutputs outputs = _loop;
                 outputs.HandOver(Server, [new InquiryFrame(new Topic("told"))]);
                 outputs.Forked(new Fork(default, null, null!), []);
             },
             CancellationToken.None);
 
-        await Assert.ThrowsAsync<ForkException>(() => _loop.Deliveries.Completion.WaitAsync(LocalCluster.Patience));
-        await _running.WaitAsync(LocalCluster.Patience);
+        await Assert.ThrowsAsync<ForkException>(() => _source.Deliveries.Completion.WaitAsync(LocalCluster.Patience));
+        await _source.DisposeAsync().AsTask().WaitAsync(LocalCluster.Patience);
         Assert.IsType<InquiryFrame>(await told.Task.WaitAsync(LocalCluster.Patience));
     }
 
@@ -184,7 +186,7 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
     {
         string topic = $"{Guid.NewGuid()}";
         using UnobservedErrors unobserved = new();
-        WeakReference loop = await RefuseAsync(NewLoop(topic));
+        WeakReference loop = await RefuseAsync(NewSource(topic));
         await Until(() =>
         {
             GC.Collect();
@@ -194,19 +196,25 @@ public sealed class SubscriberLoopTests : IAsyncDisposable
 
         Assert.DoesNotContain(unobserved.Found, error => error.Contains(topic, StringComparison.Ordinal));
 
-        static async Task<WeakReference> RefuseAsync(SubscriberLoop refused)
+        static async Task<WeakReference> RefuseAsync(WitnessSource refused)
         {
-            await refused.PostAsync(_ => ((IReceiverOutputs)refused).Refused("The test does not let it read."), CancellationToken.None);
-            await refused.RunAsync(CancellationToken.None);
+            await refused.Loop.PostAsync(_ => ((ICallOutputs)refused.Loop).Refused("The test does not let it read."), CancellationToken.None);
+            refused.Run();
             await Assert.ThrowsAsync<SubscriptionRefusedException>(() => refused.Deliveries.Completion);
+            await refused.DisposeAsync();
             return new WeakReference(refused);
         }
     }
 
-    private SubscriberLoop NewLoop(string topic) => new(
-        _connections, new SessionOpener(_cluster.Committee.Cluster, _cluster.Reader), _committee.Committee, new Topic(topic), new SubscriptionOptions { FirstServing = Server, SilenceMax = LocalCluster.Patience }, null, Note);
+    private WitnessSource NewSource(string topic)
+    {
+        SessionOpener session = new(_cluster.Committee.Cluster, _cluster.Reader);
+        CommitteeView view = new(new ClusterFile(_committee.Genesis, "test", _cluster.File.Witnesses, [], []), session, _connections, CancellationToken.None);
+        ReadPlan plan = new(new Topic(topic), new SubscriptionOptions { FirstServing = Server, SilenceMax = LocalCluster.Patience });
+        return new WitnessSource(view, committees: null, plan, cursor: null, Note);
+    }
 
-    private void Run() => _running = Task.Run(() => _loop.RunAsync(_ending.Token));
+    private void Run() => _source.Run();
 
     /// <summary>Both calls to the server are open: for bodies, and for tips.</summary>
     private async Task ReachedAsync()
