@@ -125,7 +125,7 @@ internal sealed class RecordPublisher : IClientCalls, IPublisherOutputs
     {
     }
 
-    void IPublisherOutputs.Opened(StreamHeader stream, string why)
+    void IPublisherOutputs.Opened(StreamHeader stream, StartReason reason, string why)
     {
     }
 

@@ -239,7 +239,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
     void IPublisherOutputs.Asking(int answers, int needed) =>
         Cluster.Simulation.Note(TraceKind.Note, Id, Cluster.Simulation.Trace is null ? "" : $"asked: {answers} of {needed} answered");
 
-    void IPublisherOutputs.Opened(StreamHeader stream, string why)
+    void IPublisherOutputs.Opened(StreamHeader stream, StartReason reason, string why)
     {
         if (_hasOldJournal)
         {

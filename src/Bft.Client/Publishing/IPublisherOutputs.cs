@@ -42,7 +42,7 @@ internal interface IPublisherOutputs
     void Asking(int answers, int needed);
 
     /// <summary>A stream begins or goes on; what is submitted goes there.</summary>
-    void Opened(StreamHeader stream, string why);
+    void Opened(StreamHeader stream, StartReason reason, string why);
 
     /// <summary>The witness sent what no correct one sends: its session should end.</summary>
     void Misbehaved(WitnessIndex witness, string what);

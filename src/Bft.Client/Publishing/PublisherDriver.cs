@@ -1,8 +1,5 @@
-using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
-using Bft.Protocol;
 using Bft.Protocol.Bodies;
-using Bft.Protocol.Certifying;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Publishing;
@@ -19,8 +16,11 @@ namespace Bft.Client;
 /// One thread at a time owns it, except for <see cref="IsCovered"/> and <see cref="RepliesOf"/>. Its host submits what <see cref="WhyMustWait"/> allows, and after each input performs what
 /// <see cref="Seal"/> gives: nothing leaves before <see cref="OnCommitted"/> (P2). A disk that refuses is an exception out of any input, and the end.
 /// </remarks>
-internal sealed partial class PublisherDriver
+internal sealed class PublisherDriver
 {
+    /// <summary>A certificate is flushed by itself when no batch has followed it for this long.</summary>
+    private const int IdleTicks = 25;
+
     private readonly Topic _topic;
     private readonly ISigner _signer;
     private readonly PublisherPatience _patience;
@@ -29,24 +29,17 @@ internal sealed partial class PublisherDriver
     private readonly IPublisherOutputs _outputs;
     private readonly PublisherRecovery _recovery;
     private readonly PublisherEffects _effects = new();
-    private readonly Queue<(VerifiedBatch Batch, object? Ticket)> _inFlight = new();
+    private readonly CurrentStream _stream;
+    private readonly StreamOpener _opener;
     private readonly RefusedBatches _unfinished = new(); // what this run has left uncertified, in case it is refused
     private readonly ISignatureScheme _scheme;
     private readonly IncarnationBackoff _backoff;
-    private Committee _committee;
-    private PublishReplies[] _replies;
-    private AckVerifier _tipVerifier;
-    private FullWitnesses _full;
-    private PublisherRole? _role;
-    private VerifiedCertificate? _covered;
+    private PublisherSessions _sessions;
+    private StreamClaims? _claims;
     private RefusalReason? _callForNew;
-    private WitnessSet _connected;
-    private WitnessSet _notAdmitting;
-    private long _nowMs;
+    private long? _certifiedAt;
     private long _ticks;
     private long _sayAt;
-    private ulong _durableEnd; // of the current stream, in the journal
-    private volatile Progress? _progress;
 
     /// <summary>Reads what the journal holds. Whether that is continued, the witnesses' answers decide (P7).</summary>
     /// <param name="committee">The witnesses.</param>
@@ -67,25 +60,47 @@ internal sealed partial class PublisherDriver
         _patience = patience;
         _journal = journal;
         _random = random;
-        _nowMs = nowMs;
         _sayAt = patience.ResendFirstTicks;
         _backoff = new IncarnationBackoff(patience.RetiredTicks);
         _outputs = outputs;
-        Adopt(committee);
-        _recovery = new PublisherRecovery(committee, topic, signer, scheme, patience, journal, _tipVerifier, outputs);
+        _stream = new CurrentStream(_effects);
+        _sessions = NewSessions(committee);
+        _recovery = new PublisherRecovery(committee, topic, signer, scheme, patience, journal, _sessions.Certificates, outputs);
+        _opener = new StreamOpener(_stream, _recovery, journal, signer, patience, random, outputs) { Sessions = _sessions, NowMs = nowMs };
     }
 
     /// <summary>The stream that submissions go to now; null while the witnesses are asked (P7). On any thread.</summary>
-    public StreamHeader? Header => _progress?.Header;
+    public StreamHeader? Header => _stream.Header;
 
     /// <summary>Sees what each input made the role decide, before any of it is performed: for those who check.</summary>
     public Action<PublisherEffects>? Decided { get; set; }
 
+    /// <inheritdoc cref="StreamOpener.OnDropped"/>
+    public Action? OnDropped { get => _opener.OnDropped; init => _opener.OnDropped = value; }
+
+    /// <summary>Tells whether the cluster has a directory.</summary>
+    public Func<bool>? MayBePurged { get; set; }
+
+    /// <summary>A publisher with a journal keeps its stream by itself, and ignores this.</summary>
+    public StreamReuse Reuse
+    {
+        get;
+        init
+        {
+            field = _journal is null ? value : StreamReuse.None;
+            _claims = NewClaims();
+            _recovery.WantsOffer = _claims is not null;
+        }
+    }
+
+    /// <summary>After <see cref="Leave"/>: whether it is worth waiting for the witnesses' answers.</summary>
+    public bool IsLeaving => _claims?.AwaitsQuorum == true;
+
     /// <summary>The batches that are not covered yet, in the order of submission.</summary>
-    public IEnumerable<VerifiedBatch> Uncovered => _role is null ? _recovery.Held : _inFlight.Select(entry => entry.Batch);
+    public IEnumerable<VerifiedBatch> Uncovered => _stream.Role is null ? _recovery.Held : _stream.Uncovered;
 
     /// <summary>Batches that are not covered yet.</summary>
-    public int InFlight => _inFlight.Count;
+    public int InFlight => _stream.InFlight;
 
     /// <summary>Nothing more is signed, and no input changes anything.</summary>
     public bool IsEnded { get; private set; }
@@ -94,35 +109,28 @@ internal sealed partial class PublisherDriver
     public PublisherRecovery Recovery => _recovery;
 
     /// <summary>The current stream and those that are being finished, for the simulator's checkers.</summary>
-    public IEnumerable<PublisherRole> Roles => _role is null ? _recovery.Finishing : _recovery.Finishing.Prepend(_role);
+    public IEnumerable<PublisherRole> Roles => _stream.Role is null ? _recovery.Finishing : _recovery.Finishing.Prepend(Role);
 
     /// <summary>Whether a batch of the current stream is covered. On any thread; a moment late at worst.</summary>
-    public bool IsCovered(Slot slot)
-    {
-        return _progress is { } now && slot.Stream == now.Header.Id && slot.Sequence < now.FirstUncovered;
-    }
+    public bool IsCovered(Slot slot) => _stream.IsCovered(slot);
 
     /// <summary>Verifies a witness's replies before <see cref="OnReply"/>; for a host that does so on other threads, one per witness.</summary>
-    public PublishReplies RepliesOf(WitnessIndex witness) => _replies[_committee.Members.IndexOf(witness)];
+    public PublishReplies RepliesOf(WitnessIndex witness) => _sessions.RepliesOf(witness);
 
     /// <summary>E9: the stream continues with a later committee. All connections have ended, and the host opens new ones.</summary>
     public void OnCommittee(Committee next)
     {
-        Adopt(next);
-        (_connected, _notAdmitting) = (WitnessSet.Empty, WitnessSet.Empty);
-        _role?.OnCommittee(next);
+        _sessions = NewSessions(next);
+        _opener.Sessions = _sessions;
+        _stream.Role?.OnCommittee(next);
         _recovery.OnCommittee(next);
         _claims = NewClaims();
-        _purges = new PurgeReports();
-        _closings = new PurgeReports();
     }
 
     /// <summary>A session with the witness is open.</summary>
     public void OnConnected(WitnessIndex witness)
     {
-        _connected = _connected.With(witness);
-        _notAdmitting = _notAdmitting.Without(witness);
-        _full.OnOpened(witness);
+        _sessions.OnConnected(witness);
         _recovery.OnConnected(witness);
         if (_claims?.Open is { } claim)
         {
@@ -135,30 +143,16 @@ internal sealed partial class PublisherDriver
 
     public void OnDisconnected(WitnessIndex witness)
     {
-        _connected = _connected.Without(witness);
+        _sessions.OnDisconnected(witness);
         _recovery.OnDisconnected(witness);
-        _role?.OnDisconnected(witness);
+        _stream.Role?.OnDisconnected(witness);
     }
 
-    /// <summary>A witness does not take this client at all; when f + 1 say so, a correct one does.</summary>
-    /// <param name="witness">The witness.</param>
-    /// <param name="otherCluster">The sentence with both ids, if the witness belongs to another cluster.</param>
-    public void OnNotAdmitted(WitnessIndex witness, string? otherCluster = null)
-    {
-        _notAdmitting = _notAdmitting.With(witness);
-        if (_committee.CountIn(_notAdmitting) >= _committee.Size.OneCorrect)
-        {
-            EndWith(otherCluster is null
-                ? new PublishRefusedException(
-                    RefusalReason.NotAllowed, _topic,
-                    "the witnesses do not know this key. Add it under clients in every witness's cluster.yaml, or to the directory. "
-                    + "A key that an admin has removed or replaced never counts again.")
-                : new PublishRefusedException(RefusalReason.OtherCluster, _topic, $"the witnesses belong to another cluster. {otherCluster}"));
-        }
-    }
+    /// <inheritdoc cref="PublisherSessions.OnNotAdmitted"/>
+    public void OnNotAdmitted(WitnessIndex witness, string? otherCluster = null) => EndWith(_sessions.OnNotAdmitted(witness, otherCluster));
 
-    /// <summary>A witness has no place for another call of this key; when f + 1 say so for as long as <see cref="PublisherPatience.RetiredTicks"/>, nothing will come of it.</summary>
-    public void OnFull(WitnessIndex witness, string why) => _full.OnRefused(witness, why, _ticks);
+    /// <summary>A witness has no place for another call of this key.</summary>
+    public void OnFull(WitnessIndex witness, string why) => _sessions.OnFull(witness, why, _ticks);
 
     /// <summary>A frame came; its bytes were decoded, and nothing else about it is known.</summary>
     public void OnFrame(WitnessIndex witness, IPublishReply frame)
@@ -175,7 +169,7 @@ internal sealed partial class PublisherDriver
         switch (reply)
         {
             case AcksReply acks:
-                _role?.OnAcks(acks.Acks, _effects);
+                _stream.Role?.OnAcks(acks.Acks, _effects);
                 _recovery.OnAcks(acks.Acks);
                 break;
             case CertificateReply { Certificate: { } certificate }:
@@ -183,7 +177,7 @@ internal sealed partial class PublisherDriver
                 break;
             case RefusalReply { Refusal: { } refusal }:
                 _outputs.Refused(witness, refusal.Refusal);
-                _recovery.OnShown(witness, refusal.Live, _role?.Header.Id);
+                _recovery.OnShown(witness, refusal.Live, _stream.Role?.Header.Id);
                 On(refusal.Refusal.Slot.Stream, (role, effects) => role.OnRefusal(witness, refusal, effects));
                 break;
             case StandingReply standing:
@@ -211,22 +205,17 @@ internal sealed partial class PublisherDriver
 
     /// <inheritdoc cref="TickSchedule.Plan"/>
     public int TicksUntilDue =>
-        _inFlight.Count > 0 || OpenRole?.IsHandedOver != true || _callForNew is not null || !_recovery.IsIdle || IsLeaving ? 1
+        _stream.InFlight > 0 || OpenRole?.IsHandedOver != true || _callForNew is not null || !_recovery.IsIdle || IsLeaving ? 1
         : _certifiedAt + IdleTicks - _ticks is > 0 and var untilSaved ? (int)untilSaved
         : TickSchedule.Idle;
 
     /// <param name="nowMs">The clock. Unit: milliseconds since 1970.</param>
     public void OnTick(long nowMs)
     {
-        _nowMs = nowMs;
+        _opener.NowMs = nowMs;
         _ticks++;
-        if (_full.WhyOver(_ticks) is { } why)
-        {
-            string reason = $"the witnesses refuse further calls from this publisher: {why}";
-            EndWith(new PublishRefusedException(RefusalReason.OverLimit, _topic, reason) { IsOutOfCalls = true });
-        }
-
-        foreach (WitnessIndex witness in _committee.Members)
+        EndWith(_sessions.WhyOutOfCalls(_ticks));
+        foreach (WitnessIndex witness in Committee.Members)
         {
             foreach (QuorumCertificate tip in RepliesOf(witness).TakeTips())
             {
@@ -234,16 +223,16 @@ internal sealed partial class PublisherDriver
             }
         }
 
-        if (_role is null && !_recovery.IsAnswered && _ticks == _sayAt)
+        if (_stream.Role is null && !_recovery.IsAnswered && _ticks == _sayAt)
         {
             _sayAt *= 2;
-            _outputs.Asking(_recovery.Answers, _committee.Size.Responsive);
+            _outputs.Asking(_recovery.Answers, Committee.Size.Responsive);
         }
 
         _claims?.OnTick();
         TryOpen();
         _recovery.OnTick();
-        _role?.OnTick(_effects);
+        _stream.Role?.OnTick(_effects);
 
         // What is covered by now is not published again.
         Perform();
@@ -259,15 +248,13 @@ internal sealed partial class PublisherDriver
     /// <param name="ticket">Comes back when the batch is covered.</param>
     public void Submit(BodyBuilder messages, object? ticket)
     {
-        SharedBody body = SharedBody.Rent(messages.BodyLength);
-        BodyDescription description = messages.Build(body.Memory.Span);
-        _inFlight.Enqueue((Role.Submit(description, body.Memory[..description.Length], body, _effects), ticket));
+        _stream.Submit(messages, ticket);
         Perform();
     }
 
     /// <summary>What has to be flushed next; null when nothing has, or a commit is under way.</summary>
-    public JournalCommit? Seal() => _role is null ? null
-        : _journal?.Seal(_role.Header.Incarnation, _covered, _inFlight.Select(entry => entry.Batch), MustSaveCertificates);
+    public JournalCommit? Seal() => _stream.Role is null ? null
+        : _journal?.Seal(Role.Header.Incarnation, _stream.Covered, _stream.Uncovered, MustSaveCertificates);
 
     /// <summary>The commit was performed: what it holds may leave.</summary>
     public void OnCommitted(JournalCommit commit)
@@ -275,11 +262,30 @@ internal sealed partial class PublisherDriver
         // A commit of an incarnation that was left in the meantime makes nothing of this one durable (P2).
         if (_journal!.OnDurable(commit) is { } last && last.Stream == Role.Header.Id)
         {
-            _durableEnd = last.Sequence.Value + 1;
-            Role.OnDurable(last.Sequence, _effects);
+            _stream.OnDurable(last.Sequence);
         }
 
         Perform();
+    }
+
+    /// <summary>P8: signs no more batches, and releases the stream if all of them are certified.</summary>
+    public void Leave()
+    {
+        if (IsEnded || _claims is null)
+        {
+            return;
+        }
+
+        IsEnded = true;
+        _claims.Withdraw();
+        bool isClean = _stream.InFlight == 0;
+#if PLANTED
+        isClean |= Planted.Is("release-with-open-batch");
+#endif
+        if (isClean && OpenRole is { End: null } role && _stream.Covered is { } tip && tip.Epoch == Committee.Epoch)
+        {
+            _claims.Release(role.Header, tip, _signer);
+        }
     }
 
     /// <summary>Ends it. What is not covered may be covered all the same, or stays in the journal for the next start.</summary>
@@ -287,35 +293,31 @@ internal sealed partial class PublisherDriver
     public IReadOnlyList<(object? Ticket, bool IsDurable)> End()
     {
         IsEnded = true;
-        (object? Ticket, bool IsDurable)[] left = [.. _inFlight.Select(entry => (entry.Ticket, entry.Batch.Sequence.Value < _durableEnd))];
-        foreach ((VerifiedBatch batch, _) in _inFlight)
-        {
-            batch.BodyOwner!.Dispose();
-        }
-
-        _inFlight.Clear();
         _recovery.End();
-        return left;
+        return _stream.End();
     }
 
     /// <summary>After <see cref="End"/>, when no commit is under way: all that the journal was given becomes durable, and is proven so.</summary>
     public void CloseJournal() => _journal?.Flush();
 
-    private PublisherRole Role => _role ?? throw new InvalidOperationException(
+    private PublisherRole Role => _stream.Role ?? throw new InvalidOperationException(
         "The publisher is still waiting for the witnesses to report its earlier batches.");
 
-    [MemberNotNull(nameof(_committee), nameof(_full), nameof(_tipVerifier), nameof(_replies))]
-    private void Adopt(Committee committee)
-    {
-        _committee = committee;
-        _full = new FullWitnesses(committee.Size.OneCorrect, _patience.RetiredTicks);
-        _tipVerifier = new AckVerifier(committee, _scheme, NodeLimits.Default.RememberedRootsPerCallMax);
-        _replies = [.. committee.Members.Select(_ => new PublishReplies(committee, _signer.PublicKey, _topic, new CountedSignatures(_scheme), IsCovered))];
-    }
+    private Committee Committee => _sessions.Committee;
+
+    /// <summary>The current stream, unless a restore has closed it. Nothing of a closed one is sent, because it may be lost.</summary>
+    private PublisherRole? OpenRole => _stream.Role is { } role && !Committee.HasClosed(role.Header.Incarnation) ? role : null;
+
+    /// <summary>After a crash and a purge, a batch without its certificate would be published again.</summary>
+    private bool MustSaveCertificates => _ticks - _certifiedAt >= IdleTicks && MayBePurged?.Invoke() == true;
+
+    private PublisherSessions NewSessions(Committee committee) => new(committee, _topic, _signer.PublicKey, _scheme, _patience.RetiredTicks, IsCovered);
+
+    private StreamClaims? NewClaims() => Reuse == StreamReuse.None ? null : new(_sessions, _recovery.IsOwnAndOpen, _patience, _random, _outputs);
 
     private void On(StreamId stream, Action<PublisherRole, PublisherEffects> input)
     {
-        if (_role is { } role && role.Header.Id == stream)
+        if (_stream.Role is { } role && role.Header.Id == stream)
         {
             input(role, _effects);
         }
@@ -348,82 +350,63 @@ internal sealed partial class PublisherDriver
     private void TryOpen()
     {
         LeaveClosedStream();
-        if (_role is not null || IsEnded || !_recovery.IsAnswered
+        if (_stream.Role is not null || IsEnded || !_recovery.IsAnswered
             || _claims?.GoOn(_recovery.HighestCertified, Reuse == StreamReuse.Overlapping) == true)
         {
             return;
         }
 
-        IReadOnlyList<VerifiedBatch> heldBack = _recovery.TakeHeldBack(_nowMs);
-        if (_claims?.Won is var (release, tip) && !_recovery.IsClosed(release.Incarnation))
-        {
-            ContinueReleased(release, tip);
-        }
-        else if (_recovery.WhyNotContinued() is { } why)
-        {
-            Begin(why);
-
-            // A purge that faulty witnesses hide looks like a reset of the cluster.
-            bool isPurged = why == PublisherRecovery.Purged || (why == PublisherRecovery.ClusterReset && _isPurgeClaimed);
-            foreach (VerifiedBatch batch in (isPurged || LosesState(heldBack)) && TryDrop(heldBack) ? [] : heldBack)
-            {
-                PublishAgain(batch, null);
-            }
-        }
-        else
-        {
-            Continue();
-        }
-
-        _recovery.FinishShown(Role.Header.Id);
+        _opener.OpenFirst(_claims?.Won);
     }
 
-    private void Continue()
+    /// <summary>B5: goes on in a new stream once the restored witnesses have said what they have.</summary>
+    private void LeaveClosedStream()
     {
-        (StreamHeader header, RestoredStream found) = _recovery.Continue();
-#if PLANTED
-        found = Planted.Is("sequence-reused") ? found with { Uncovered = [] } : found;
-#endif
-        _role = new PublisherRole(_committee, header, _signer, _patience);
-        _covered = found.Covered;
-        _role.Restore(found.Covered, found.Uncovered);
-        _durableEnd = _role.Next.Value;
-        _role.Continue();
-        foreach (VerifiedBatch batch in found.Uncovered)
+        if (_stream.Role is null || OpenRole is not null || !_recovery.IsAnswered)
         {
-            _inFlight.Enqueue((batch, null));
+            return;
         }
 
-        OnOpened($"Resuming from the journal at batch {_role.Next}.");
-    }
-
-    /// <summary>P7: a new incarnation, above every one that is known, and linked to the highest certified batch.</summary>
-    private void Begin(string why)
-    {
-        (Incarnation above, Ancestor link) = _recovery.Succeed();
-        Incarnation incarnation = new(Math.Max(_committee.CounterAt(_nowMs), above.Counter + 1), _random());
-        _journal?.Append(incarnation);
-        _role = new PublisherRole(_committee, _recovery.HeaderOf(incarnation), _signer, _patience, link);
-        _role.Continue();
-        _covered = null;
-        _durableEnd = 0;
-        OnOpened(why);
-    }
-
-    private void OnOpened(string why)
-    {
-        _progress = new Progress(Role.Header, Role.FirstUncovered);
-        _outputs.Opened(Role.Header, why);
-        foreach (WitnessIndex witness in _committee.Members.Where(_connected.Contains))
+        Perform();
+        if (_recovery.IsStateTopic)
         {
-            Role.OnConnected(witness, _effects);
+            EndWith(new PublishRefusedException(RefusalReason.Retired, _topic, "the cluster was restored from backups. Start this program again."));
+        }
+
+        if (IsEnded)
+        {
+            return;
+        }
+
+        _callForNew = null;
+        _opener.BeginAfterRestore();
+    }
+
+    /// <summary>X5: leaves a stream that a correct witness has closed.</summary>
+    private void OnPurge(WitnessIndex witness, PurgeReply told)
+    {
+        _sessions.OnPurge(witness, told);
+        _opener.IsPurgeReported |= told.Counter > 0;
+        if (IsEnded || _sessions.ClosedUpTo == 0)
+        {
+            return;
+        }
+
+        _recovery.OnClosed(_sessions.ClosedUpTo, _sessions.PurgedUpTo);
+        if (_stream.Role is { } role && _recovery.IsClosed(role.Header.Incarnation))
+        {
+            // Unlike after "full", a new incarnation is sure to help, so it does not wait for a timeout.
+            _callForNew = RefusalReason.Retired;
+            _backoff.EndWait();
+            BeginAgain();
+            _recovery.OnClosed(_sessions.ClosedUpTo, _sessions.PurgedUpTo);
         }
     }
 
     /// <summary>What is not covered yet is a way to a certificate (W2).</summary>
     private void OnTip(WitnessIndex witness, QuorumCertificate tip) => On(tip.Batch.Stream, (role, effects) =>
     {
-        if (!role.TryTip(witness, tip.Batch) && _tipVerifier.TryVerify(tip, out VerifiedCertificate? verified, out _))
+        if (!role.TryTip(witness, tip.Batch) && _sessions.Certificates.TryVerify(tip, out VerifiedCertificate? verified, out _))
         {
             role.OnTip(witness, verified, effects);
         }
@@ -501,17 +484,8 @@ internal sealed partial class PublisherDriver
             return;
         }
 
-        VerifiedStatement[] statements = [.. covered.Select(one => one.Batch.Statement)];
-        _progress = new Progress(Role.Header, Role.FirstUncovered);
-        for (int i = 0; i < covered.Length; i++)
-        {
-            // Slots are covered in order, so a certificate's own slot is covered with those below it.
-            int count = (int)(covered[i].Certificate.Batch.Sequence.Value - covered[i].Batch.Sequence.Value) + 1;
-            _outputs.Covered(covered[i], new ArraySegment<VerifiedStatement>(statements, i, count), _inFlight.Dequeue().Ticket);
-        }
-
-        _covered = covered[^1].Certificate;
-        _recovery.OwnTip = Reuse == StreamReuse.None ? null : (Role.Header, _covered);
+        _stream.OnCovered(covered, _outputs);
+        _recovery.OwnTip = Reuse == StreamReuse.None ? null : (Role.Header, _stream.Covered!);
         _backoff.OnCovered();
     }
 
@@ -521,9 +495,9 @@ internal sealed partial class PublisherDriver
         EndWith(reason);
     }
 
-    private void EndWith(PublishException reason)
+    private void EndWith(PublishException? reason)
     {
-        if (IsEnded)
+        if (reason is null || IsEnded)
         {
             return;
         }
@@ -544,51 +518,20 @@ internal sealed partial class PublisherDriver
     /// <summary>P6: an earlier run's batches have no ticket. Their sender was told that they are kept.</summary>
     private void NoteUnfinished()
     {
-        if (_inFlight.FirstOrDefault(one => one.Ticket is not null).Batch is { } first)
+        if (_stream.FirstOfThisRun is { } first)
         {
             _unfinished.Add(first.Reference.Slot);
         }
     }
 
-    /// <summary>P6: what is not certified is published again in a new incarnation, and finished in the old one beside it; not twice in one time-out, for "full" is not helped by many.</summary>
+    /// <summary>P6: begins a new stream if the witnesses call for one, but not twice in one timeout, because many do not help.</summary>
     private void BeginAgain()
     {
-        if (_callForNew is not { } reason || OpenRole is null || !_backoff.TryBegin(_ticks, isFull: reason == RefusalReason.Full))
+        if (_callForNew is { } reason && OpenRole is not null && _backoff.TryBegin(_ticks, isFull: reason == RefusalReason.Full))
         {
-            return;
-        }
-
-        PublisherRole old = Role;
-        (VerifiedBatch Batch, object? Ticket)[] again = [.. _inFlight];
-        _callForNew = null;
-        foreach ((VerifiedBatch batch, _) in again)
-        {
-            ((SharedBody)batch.BodyOwner!).Share();
-        }
-
-        NoteUnfinished();
-        _recovery.Leave(old, _covered);
-        bool isPurged = _recovery.IsPurged(old.Header.Incarnation);
-        Begin(isPurged ? PublisherRecovery.Purged : $"The witnesses refused the previous session ({reason}).");
-        bool dropsEarlier = isPurged && TryDrop([.. again.Where(one => one.Ticket is null).Select(one => one.Batch)]);
-        foreach ((VerifiedBatch batch, object? ticket) in again)
-        {
-            // Each is in flight until it is signed anew: a key that fails meanwhile leaves nobody waiting.
-            if (!dropsEarlier || ticket is not null)
-            {
-                PublishAgain(batch, ticket);
-            }
-
-            _inFlight.Dequeue();
+            _callForNew = null;
+            NoteUnfinished();
+            _opener.BeginAfterRefusal(reason);
         }
     }
-
-    private void PublishAgain(VerifiedBatch batch, object? ticket)
-    {
-        BodyDescription repeated = batch.Statement.Statement.Body with { IsPossibleRepeat = true };
-        _inFlight.Enqueue((Role.Submit(repeated, batch.Body, batch.BodyOwner, _effects), ticket));
-    }
-
-    /// <summary>What other threads may know.</summary>
-    private sealed record Progress(StreamHeader Header, Sequence FirstUncovered);
 }

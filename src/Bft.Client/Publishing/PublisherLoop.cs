@@ -347,7 +347,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
     void IPublisherOutputs.Asking(int answers, int needed) => _notify(new WitnessesAsked(_topic, answers, needed));
 
-    void IPublisherOutputs.Opened(StreamHeader stream, string why)
+    void IPublisherOutputs.Opened(StreamHeader stream, StartReason reason, string why)
     {
         if (stream.Id != _lastInJournal?.Stream)
         {
@@ -356,7 +356,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
         _notify(new IncarnationOpened(_topic, stream.Incarnation, why)
         {
-            IsAfterReset = why == PublisherRecovery.ClusterReset || why.StartsWith(PublisherRecovery.Restored, StringComparison.Ordinal),
+            IsAfterReset = reason is StartReason.ClusterReset or StartReason.Restored,
             EarlierMessages = _earlierMessages,
         });
         _earlierMessages = 0;

@@ -11,21 +11,14 @@ namespace Bft.Client;
 
 /// <summary>
 /// Recovers a publisher at start (P7). Compares the journal with what the witnesses report about the publisher's
-/// earlier incarnations in the topic. Then decides whether the last incarnation continues, which batch a new one links
-/// to, and which uncertified batches must still be finished.
+/// earlier incarnations in the topic. <see cref="PublisherStart"/> decides by that whether the last one continues. This class
+/// also knows which batch a new one links to, and which uncertified batches must still be finished.
 /// </summary>
 internal sealed class PublisherRecovery
 {
-    public const string ClusterReset =
-        "The witnesses have none of the batches that this publisher's journal shows as certified, so the cluster's data "
-        + "was reset or lost. Publishing goes on in a new stream. The earlier messages are gone.";
-
-    public const string Purged = "The topic was purged, so publishing goes on in a new stream.";
-
-    public const string Restored = "The cluster was restored from backups, so publishing goes on in a new stream.";
-
     private readonly Topic _topic;
     private readonly ISigner _signer;
+    private readonly ISignatureScheme _scheme;
     private readonly PublisherPatience _patience;
     private PublisherReplay? _journal; // null, too, when it is of no use
     private readonly IPublisherOutputs _outputs;
@@ -37,8 +30,6 @@ internal sealed class PublisherRecovery
     private ShownStream? _linkTarget;
     private readonly int[] _questions; // to each witness, on this call, that it did not answer yet
     private WitnessSet _connected;
-    private bool _isClusterReset;
-    private string? _whySetAside;
     private ulong? _purgedUpTo;
     private ulong? _closedUpTo; // never below the purge
     private Incarnation _above; // the incarnation of a journal that was set aside, whose number must not come back
@@ -48,6 +39,7 @@ internal sealed class PublisherRecovery
         _committee = committee;
         _topic = topic;
         _signer = signer;
+        _scheme = scheme;
         _patience = patience;
         _journal = journal?.Found;
         _refused = _journal?.Refused ?? new RefusedBatches();
@@ -92,8 +84,6 @@ internal sealed class PublisherRecovery
     /// <summary>Whether the topic has the state of a group or gateway, in which each record builds on the earlier ones.</summary>
     public bool IsStateTopic => BuiltInTopics.ConsumerOf(_topic.Name) is not null;
 
-    private bool IsJournalClosed => _journal?.Incarnation is { } last && IsClosed(last);
-
     public bool AwaitsStanding(WitnessIndex witness) => _questions[witness.Value] > 0;
 
     public StreamHeader HeaderOf(Incarnation incarnation) => new(_committee.Cluster, _signer.PublicKey, _topic, incarnation);
@@ -101,6 +91,13 @@ internal sealed class PublisherRecovery
     public bool IsPurged(Incarnation incarnation) => incarnation.Counter <= _purgedUpTo;
 
     public bool IsClosed(Incarnation incarnation) => incarnation.Counter <= _closedUpTo;
+
+    /// <summary>P9: tells whether this publisher has signed a release in the present epoch, of a stream that is not closed.</summary>
+    public bool IsOwnAndOpen(Release release) =>
+#if PLANTED
+        Planted.Is("release-not-verified") ||
+#endif
+        (release.Epoch == _committee.Epoch && !IsClosed(release.Incarnation) && release.IsSigned(HeaderOf(release.Incarnation), _scheme));
 
     /// <summary>X5: a closed stream is not continued. A purged one is not finished or linked to either.</summary>
     public void OnClosed(ulong closed, ulong purged)
@@ -195,45 +192,39 @@ internal sealed class PublisherRecovery
     /// <inheritdoc cref="FinishingStreams.On"/>
     public void On(StreamId stream, Action<PublisherRole, PublisherEffects> input) => _finishing.On(stream, input);
 
-    /// <summary>
-    /// Sets the journal's incarnation aside if the witnesses cannot continue it, and returns its uncertified batches,
-    /// which the caller owns and publishes in a new one. Call it first, once enough witnesses have answered.
-    /// </summary>
-    /// <remarks>
-    /// An incarnation that began under a clock far ahead would be accepted only once the witnesses' clocks got there.
-    /// A certified incarnation that no answer shows means that the cluster was reset, because one of the answers comes
-    /// from a correct member of the quorum. Showing its certificate would stop all witnesses for two days (W9).
-    /// </remarks>
-    public IReadOnlyList<VerifiedBatch> TakeHeldBack(long nowMs)
+    /// <summary>Decides how the publisher starts. Call it once enough witnesses have answered.</summary>
+    public StartReason Decide(long nowMs, bool hasClaimed = false)
     {
         _inquiry.CounterMax = _committee.CounterAt(nowMs) + Incarnation.AheadMax;
-        if (_journal?.Incarnation is { } own && IsPurged(own))
+        return PublisherStart.Decide(_journal is not null, _journal?.Incarnation is { } last ? FactsOf(last) : null, hasClaimed);
+    }
+
+    /// <summary>Returns the sentences that explain a new stream. Call it before <see cref="TakeRepeated"/>.</summary>
+    public string Describe(StartReason reason) => reason == StartReason.Restored
+        ? DescribeRestore(HeaderOf(_journal!.Incarnation!.Value), _restored?.Covered)
+        : PublisherStart.Describe(reason);
+
+    /// <summary>Returns the journal's uncertified batches that the new stream must publish again. The caller owns them.</summary>
+    /// <remarks>Those of a stream that the witnesses still take are finished there instead.</remarks>
+    public IReadOnlyList<VerifiedBatch> TakeRepeated(StartReason reason)
+    {
+        IReadOnlyList<VerifiedBatch> uncovered = _restored?.Uncovered ?? [];
+        if (PublisherStart.SetsJournalAside(reason))
         {
-            _whySetAside = Purged;
-            return SetJournalAside();
+            _above = reason == StartReason.ClusterReset ? _journal!.Incarnation!.Value : default;
+            _journal = null;
+            _restored = null;
+            return uncovered;
         }
 
-        if (_journal?.Incarnation is { } closed && _committee.HasClosed(closed))
+        // P6, X5: a refusal or closing ends the stream, but the batches that were kept before it must stay in the journal.
+        if ((FollowsRefusal || reason == StartReason.Closed) && _restored is { } restored)
         {
-            _whySetAside = DescribeRestore(HeaderOf(closed), _restored?.Covered);
-            return SetJournalAside();
+            _restored = restored with { Uncovered = [] };
+            return uncovered;
         }
 
-        if (_journal?.Incarnation is not { } last || _inquiry.Highest >= last)
-        {
-            return TakeBeforeRefused();
-        }
-
-        bool isFarAhead = last.Counter > _inquiry.CounterMax;
-        bool isCertified = _restored?.Covered is not null;
-        _isClusterReset = isCertified && !isFarAhead;
-        if (!_isClusterReset && (isCertified || !isFarAhead))
-        {
-            return TakeBeforeRefused();
-        }
-
-        _above = _isClusterReset ? last : default;
-        return SetJournalAside();
+        return [];
     }
 
     /// <summary>B5: returns sentences that name the certified batches of a closed stream that the witnesses have not shown.</summary>
@@ -243,49 +234,15 @@ internal sealed class PublisherRecovery
         OwnTip = Planted.Is("restore-links-to-lost") && covered is not null ? (closed, covered) : null;
 #endif
         Sequence kept = _inquiry.StreamOf(closed).Certificate?.Batch.Sequence.Following ?? Sequence.Zero;
+        string restored = PublisherStart.Describe(StartReason.Restored);
         if (covered is null || covered.Batch.Sequence < kept || IsStateTopic)
         {
-            return Restored;
+            return restored;
         }
 
-        return $"{Restored} The witnesses no longer show the certified batches {kept} to {covered.Batch.Sequence} of stream {closed.Id} "
+        return $"{restored} The witnesses no longer show the certified batches {kept} to {covered.Batch.Sequence} of stream {closed.Id} "
             + $"in '{_topic}'{(kept.IsFirst ? ", and earlier streams may be lost too" : "")}. Publish those messages again if they are needed.";
     }
-
-    /// <summary>P6, X5: a refusal or closing ends the stream, but the batches that were kept before it must stay in the journal.</summary>
-    private IReadOnlyList<VerifiedBatch> TakeBeforeRefused()
-    {
-        if (!(FollowsRefusal || IsJournalClosed) || _restored is not { } restored)
-        {
-            return [];
-        }
-
-        _restored = restored with { Uncovered = [] };
-        return restored.Uncovered;
-    }
-
-    private IReadOnlyList<VerifiedBatch> SetJournalAside()
-    {
-        IReadOnlyList<VerifiedBatch> heldBack = _restored?.Uncovered ?? [];
-        (_journal, _restored) = (null, null);
-        return heldBack;
-    }
-
-    /// <summary>Why the journal's incarnation is not continued; null when it is (<see cref="Continue"/>).</summary>
-    public string? WhyNotContinued() =>
-#if PLANTED
-        Planted.Is("sequence-reused") && _restored is not null ? null :
-#endif
-        _isClusterReset ? ClusterReset
-        : _whySetAside is { } why ? why
-        : IsJournalClosed ? "The topic's streams were closed for a purge, so publishing goes on in a new one."
-        : _journal is null ? "The publisher has no journal, or its journal was written while the clock was far ahead."
-        : _journal.Incarnation is not { } incarnation || _restored is not { } restored
-            ? "The journal has no session to resume."
-        : _journal.IsAbandoned ? "The journal's last session was abandoned, or its last write was incomplete."
-        : _inquiry.Highest > incarnation || _inquiry.StreamOf(HeaderOf(incarnation)).IsAheadOf(restored.Covered?.Batch, [.. restored.Uncovered.Select(batch => batch.Statement)])
-            ? "The witnesses have batches from this publisher that are missing from its journal."
-        : null;
 
     /// <summary>The journal's stream, whose bodies are the caller's now.</summary>
     public (StreamHeader Header, RestoredStream Stream) Continue()
@@ -397,6 +354,22 @@ internal sealed class PublisherRecovery
         _restored = null;
         _finishing.End();
     }
+
+    private LastStream FactsOf(Incarnation last) => new()
+    {
+        IsPurged = IsPurged(last),
+        IsClosed = IsClosed(last),
+        IsClosedByRestore = _committee.HasClosed(last),
+        IsReadable = _restored is not null,
+        IsCertified = _restored?.Covered is not null,
+        IsAbandoned = _journal!.IsAbandoned,
+        IsUnknown = _inquiry.Highest < last,
+        IsFarAhead = last.Counter > _inquiry.CounterMax,
+        IsBehind = _inquiry.Highest > last || IsShownAhead(last),
+    };
+
+    private bool IsShownAhead(Incarnation last) => _restored is { } restored && _inquiry.Shown.Any(shown =>
+        shown.Header.Incarnation == last && shown.IsAheadOf(restored.Covered?.Batch, [.. restored.Uncovered.Select(batch => batch.Statement)]));
 
     private void Ask(WitnessIndex witness)
     {

@@ -9,15 +9,16 @@ using Bft.Wire.Frames;
 namespace Bft.Client;
 
 /// <summary>P8, P9: claims released streams from one committee until it wins one, and gives the stream up at the end.</summary>
-/// <param name="committee">The witnesses.</param>
-/// <param name="offers">Chooses the releases.</param>
-/// <param name="certificates">Verifies the certificate of a released batch.</param>
+/// <param name="sessions">The publisher's sessions with that _committee.</param>
+/// <param name="isValid">Tells whether a release is the publisher's own, and of a stream that is still open.</param>
 /// <param name="timeouts">The publisher's timeouts.</param>
 /// <param name="random">Gives random bits for nonces.</param>
-/// <param name="send">Sends a frame to all witnesses that are connected.</param>
+/// <param name="outputs">Sends the requests.</param>
 internal sealed class StreamClaims(
-    Committee committee, ReleaseOffers offers, AckVerifier certificates, PublisherPatience timeouts, Func<ulong> random, Action<ClaimFrame> send)
+    PublisherSessions sessions, Predicate<Release> isValid, PublisherPatience timeouts, Func<ulong> random, IPublisherOutputs outputs)
 {
+    private readonly Committee _committee = sessions.Committee;
+    private readonly ReleaseOffers _offers = new(sessions.Committee.Size, timeouts.SpareStreams, isValid, random);
     private Request? _open;
     private long _ticks;
     private long? _slowestRound; // the most ticks that n − f answers have taken, beginning with the standings
@@ -32,7 +33,7 @@ internal sealed class StreamClaims(
     {
         if (offer is not null)
         {
-            offers.Add(witness, offer);
+            _offers.Add(witness, offer);
         }
     }
 
@@ -45,7 +46,7 @@ internal sealed class StreamClaims(
 
         open.Answered = open.Answered.With(witness);
         open.Grants += reply.IsGranted ? 1 : 0;
-        if (open.Answered.Count == committee.Size.Responsive)
+        if (open.Answered.Count == _committee.Size.Responsive)
         {
             // The others may be down, so they get only as long again.
             open.Deadline = _ticks + Math.Max(timeouts.HandOverTicks, _ticks - open.SentAt);
@@ -54,11 +55,11 @@ internal sealed class StreamClaims(
 
         if (reply.Offer is { } offer)
         {
-            offers.Add(witness, offer);
+            _offers.Add(witness, offer);
         }
 
         if (open.Tip is null && reply.Certificate is { } shown && shown.Batch == open.Release.Tip
-            && certificates.TryVerify(shown, out VerifiedCertificate? tip, out _) && tip.Epoch == committee.Epoch)
+            && sessions.Certificates.TryVerify(shown, out VerifiedCertificate? tip, out _) && tip.Epoch == _committee.Epoch)
         {
             open.Tip = tip;
         }
@@ -72,9 +73,9 @@ internal sealed class StreamClaims(
     {
         if (_open is { } open)
         {
-            int needed = committee.Size.Quorum;
+            int needed = _committee.Size.Quorum;
 #if PLANTED
-            needed = Planted.Is("release-won-without-quorum") ? committee.Size.OneCorrect : needed;
+            needed = Planted.Is("release-won-without-quorum") ? _committee.Size.OneCorrect : needed;
 #endif
             if (open.Grants >= needed && open.Tip is { } tip)
             {
@@ -83,8 +84,8 @@ internal sealed class StreamClaims(
             }
 
             // n − f answers are awaited even for a lost claim, because their offers decide what comes next.
-            int pending = PendingOf(open, committee.Set);
-            bool isAnswered = pending <= committee.Size.FaultyMax;
+            int pending = PendingOf(open, _committee.Set);
+            bool isAnswered = pending <= _committee.Size.FaultyMax;
             if (_ticks < open.Deadline && pending > 0 && (!isAnswered || open.Grants + pending >= needed))
             {
                 return true;
@@ -98,7 +99,7 @@ internal sealed class StreamClaims(
             }
         }
 
-        if (offers.Next(highest, isOverlapping) is { } next)
+        if (_offers.Next(highest, isOverlapping) is { } next)
         {
             Send(ClaimStep.Claim, next, NewNonce());
         }
@@ -115,14 +116,25 @@ internal sealed class StreamClaims(
         }
     }
 
-    public void Release(Release release) => Send(ClaimStep.Release, release, NewNonce());
+    /// <summary>P8: offers the stream to a later run, from its last certified batch on.</summary>
+    public void Release(StreamHeader stream, VerifiedCertificate tip, ISigner signer)
+    {
+        // The next run gets the certificate from the witnesses, which may not have assembled it yet.
+        foreach (WitnessIndex witness in sessions.ConnectedMembers)
+        {
+            outputs.Send(witness, new CertifiedFrame(tip.Certificate.Bytes, []));
+        }
+
+        ulong number = Won is var (won, _) && won.Tip.Stream == stream.Id ? won.Number + 1 : 1;
+        Send(ClaimStep.Release, Protocol.Verification.Release.Sign(stream, _committee.Epoch, tip.Batch, number, signer), NewNonce());
+    }
 
     /// <summary>Tells whether a quorum can still confirm the last request, and has not yet.</summary>
-    public bool AwaitsQuorum(WitnessSet connected) => _open is { } open && open.Answered.Count < committee.Size.Quorum
-        && open.Answered.Count + PendingOf(open, connected) >= committee.Size.Quorum;
+    public bool AwaitsQuorum => _open is { } open && open.Answered.Count < _committee.Size.Quorum
+        && open.Answered.Count + PendingOf(open, sessions.Connected) >= _committee.Size.Quorum;
 
     private int PendingOf(Request request, WitnessSet among) =>
-        committee.Members.Count(witness => among.Contains(witness) && !request.Answered.Contains(witness));
+        _committee.Members.Count(witness => among.Contains(witness) && !request.Answered.Contains(witness));
 
     private Digest NewNonce() => new(MemoryMarshal.AsBytes<ulong>([random(), random(), random(), random()]));
 
@@ -134,7 +146,10 @@ internal sealed class StreamClaims(
         {
             Deadline = _ticks + Math.Max(2L * timeouts.ResendFirstTicks, Math.Min(4 * _slowestRound.Value, timeouts.ResendMaxTicks)),
         };
-        send(_open.Frame);
+        foreach (WitnessIndex witness in sessions.ConnectedMembers)
+        {
+            outputs.Send(witness, _open.Frame);
+        }
     }
 
     private sealed record Request(ClaimFrame Frame, Release Release, long SentAt)

@@ -376,7 +376,7 @@ public sealed class PublisherDriverTests : IAsyncDisposable
 
         void IPublisherOutputs.Asking(int answers, int needed) => Asked++;
 
-        void IPublisherOutputs.Opened(StreamHeader stream, string why) => Opened.Add(stream);
+        void IPublisherOutputs.Opened(StreamHeader stream, StartReason reason, string why) => Opened.Add(stream);
 
         void IPublisherOutputs.Misbehaved(WitnessIndex witness, string what) => Assert.Fail(what);
 

@@ -38,7 +38,7 @@ public sealed class PublisherRecoveryTests : IDisposable
         PublisherRecovery runs = Runs(_stream.AppendMany(2));
         Show(runs, 0, _stream[0]);
 
-        Assert.Null(runs.WhyNotContinued());
+        Assert.Equal(StartReason.Resumed, runs.Decide(nowMs: 1000));
         Assert.Equal([_stream[0].Reference, _stream[1].Reference], runs.Continue().Stream.Uncovered.Select(batch => batch.Reference));
     }
 
@@ -49,7 +49,7 @@ public sealed class PublisherRecoveryTests : IDisposable
         PublisherRecovery runs = Runs(_stream.AppendMany(1));
         Show(runs, 0, later.Append());
 
-        Assert.NotNull(runs.WhyNotContinued());
+        Assert.Equal(StartReason.JournalBehind, runs.Decide(nowMs: 1000));
         Assert.Equal(later.Header.Incarnation, runs.Succeed().Above);
     }
 
@@ -58,10 +58,10 @@ public sealed class PublisherRecoveryTests : IDisposable
     {
         PublisherRecovery runs = Runs(_stream.AppendMany(1));
         runs.OnShown(new WitnessIndex(0), [_cluster.Stream(publisher: 1, incarnation: 9).Append().Statement, _cluster.Stream(topic: "other", incarnation: 9).Append().Statement], null);
-        Assert.Null(runs.WhyNotContinued());
+        Assert.Equal(StartReason.Resumed, runs.Decide(nowMs: 1000));
 
         runs.OnShown(new WitnessIndex(0), [_cluster.Stream(incarnation: 9).Append().Statement], null);
-        Assert.NotNull(runs.WhyNotContinued());
+        Assert.Equal(StartReason.JournalBehind, runs.Decide(nowMs: 1000));
     }
 
     [Fact]
@@ -70,11 +70,11 @@ public sealed class PublisherRecoveryTests : IDisposable
         PublisherRecovery runs = Runs(_stream.AppendMany(1));
         VerifiedBatch shown = _cluster.Stream(incarnation: 9).Append();
         Assert.False(runs.TryStanding(new WitnessIndex(0), Standing([], shown)));
-        Assert.Null(runs.WhyNotContinued());
+        Assert.Equal(StartReason.Resumed, runs.Decide(nowMs: 1000));
 
         Show(runs, 0, _stream[0]);
         Assert.False(runs.TryStanding(new WitnessIndex(0), Standing([], shown)));
-        Assert.Null(runs.WhyNotContinued());
+        Assert.Equal(StartReason.Resumed, runs.Decide(nowMs: 1000));
     }
 
     [Fact]
@@ -98,7 +98,7 @@ public sealed class PublisherRecoveryTests : IDisposable
         SharedBody[] bodies = [.. runs.Held.Select(batch => (SharedBody)batch.BodyOwner!)];
         runs.OnConnected(new WitnessIndex(0));
         Show(runs, 0, _stream.Batch(1, Ancestor.Previous(_stream[0].Digest), "another in its slot")); // a copied key: neither is carried on
-        Assert.NotNull(runs.WhyNotContinued());
+        Assert.Equal(StartReason.JournalBehind, runs.Decide(nowMs: 1000));
         runs.Succeed();
 
         runs.FinishShown(Current);
@@ -232,10 +232,11 @@ public sealed class PublisherRecoveryTests : IDisposable
         PublisherRecovery runs = Runs(_stream.AppendMany(2), covered: _stream[0]);
         Show(runs, 0, isShown ? [_stream[0]] : []);
 
-        IReadOnlyList<VerifiedBatch> again = runs.TakeHeldBack(nowMs: 1000);
+        StartReason reason = runs.Decide(nowMs: 1000);
+        IReadOnlyList<VerifiedBatch> again = runs.TakeRepeated(reason);
 
         Assert.Equal(isShown ? [] : [_stream[1].Reference], again.Select(batch => batch.Reference));
-        Assert.Equal(isShown ? null : PublisherRecovery.ClusterReset, runs.WhyNotContinued());
+        Assert.Equal(isShown ? StartReason.Resumed : StartReason.ClusterReset, reason);
         (Incarnation above, Ancestor link) = runs.Succeed();
         Assert.Equal(_stream.Header.Incarnation, above);
         Assert.Equal(isShown, link != default);
@@ -287,8 +288,9 @@ public sealed class PublisherRecoveryTests : IDisposable
             Show(runs, witness, batches[0]);
         }
 
-        Assert.Equal(goesOn, runs.TakeHeldBack(nowMs: 0).Count == 0);
-        Assert.Equal(goesOn, runs.WhyNotContinued() is null);
+        StartReason reason = runs.Decide(nowMs: 0);
+        Assert.Equal(goesOn, runs.TakeRepeated(reason).Count == 0);
+        Assert.Equal(goesOn ? StartReason.Resumed : StartReason.ClockAhead, reason);
         Assert.Equal(goesOn, runs.Succeed().Above >= ahead.Header.Incarnation);
     }
 

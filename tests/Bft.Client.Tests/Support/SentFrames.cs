@@ -32,7 +32,7 @@ internal sealed class SentFrames : IPublisherOutputs
 
     public void Asking(int answers, int needed) => Asked++;
 
-    public void Opened(StreamHeader stream, string why)
+    public void Opened(StreamHeader stream, StartReason reason, string why)
     {
     }
 
