@@ -4,6 +4,7 @@ using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Cursor = Bft.Protocol.Receiving.Cursor;
 
@@ -36,7 +37,7 @@ public sealed class BftClient : IBftClient
         _options = options;
         _ownKey = options.LoadKey();
         _committees = new CommitteeTracker(options, options.Identity ?? _ownKey!);
-        OwnBatches = new OwnBatches(() => Time.MonotonicMs);
+        OwnBatches = new OwnBatches(Time);
         RemovedJournals = new RemovedJournals(this);
         _committees.Directory = new DirectoryFollower(this, _disposed.Token);
         _watching = options.WatchedClusterFile is { } path
@@ -360,6 +361,11 @@ public sealed class BftClient : IBftClient
 
     /// <summary>The application has not asked for the directory's calls, so it hears only of the evidence that they bring.</summary>
     internal Action<ClientNotice> NotifierFor(Topic topic) => topic != ClusterDirectory.Topic ? Notify : NotifyOfEvidence;
+
+    /// <summary>Repeats a call for as long as too few witnesses answer it, or take a topic's last batches.</summary>
+    internal Task<T> UntilAnsweredAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken) =>
+        new Retry(Backoff.Answers, Time) { When = error => error is TooFewAnswersException { IsRefusal: false } or EndNotReachedException }
+            .RunAsync(call, cancellationToken);
 
     /// <summary>Makes a call that also ends, with <see cref="ObjectDisposedException"/>, when the client is disposed.</summary>
     internal async Task<T> UnlessDisposedAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)

@@ -42,11 +42,11 @@ internal static class ClientTelemetry
         {
             Record("sign", times.Taken, times.Signed);
             Record("journal", times.Signed, Math.Max(sent, times.Signed));
-            Record("quorum", sent, Stopwatch.GetTimestamp());
+            Record("quorum", sent, TimeProvider.System.GetTimestamp());
         }
 
         static void Record(string stage, long from, long to) =>
-            Stages.Record(Stopwatch.GetElapsedTime(from, to).TotalSeconds, new KeyValuePair<string, object?>("stage", stage));
+            Stages.Record(TimeProvider.System.GetElapsedTime(from, to).TotalSeconds, new KeyValuePair<string, object?>("stage", stage));
     }
 
     public static void OnReceived(DeliveredBatch batch)
@@ -70,7 +70,7 @@ internal static class ClientTelemetry
 
     private static async Task MeasureAsync(Topic topic, PendingBatch pending)
     {
-        (long begun, TagList tags) = (Stopwatch.GetTimestamp(), TagsOf(topic, "send"));
+        (long begun, TagList tags) = (TimeProvider.System.GetTimestamp(), TagsOf(topic, "send"));
         using Activity? span = Source.StartActivity($"send {topic}", ActivityKind.Client, default(ActivityContext), tags);
         try
         {
@@ -85,7 +85,7 @@ internal static class ClientTelemetry
             span?.SetTag("error.type", error.GetType().FullName).SetStatus(ActivityStatusCode.Error, error.Message);
         }
 
-        Duration.Record(Stopwatch.GetElapsedTime(begun).TotalSeconds, tags);
+        Duration.Record(TimeProvider.System.GetElapsedTime(begun).TotalSeconds, tags);
     }
 
     private static void Describe(Activity? span, StreamHeader stream, Sequence sequence, int messages) =>

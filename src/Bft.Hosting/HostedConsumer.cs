@@ -115,7 +115,7 @@ internal sealed class HostedConsumer(
     /// </summary>
     private async Task<bool> MayReadAsync(BftClient client)
     {
-        using CancellationTokenSource limit = new(DirectoryTimeout);
+        using CancellationTokenSource limit = TimeProvider.System.StartTimeout(DirectoryTimeout);
         try
         {
             return await client.Directory.CheckAsync(cluster => cluster.MayRead(new Topic(topic), client.Identity), limit.Token)

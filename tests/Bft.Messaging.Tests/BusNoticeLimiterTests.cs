@@ -1,4 +1,5 @@
 using Bft.Protocol.Model;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Bft.Messaging.Tests;
 
@@ -8,13 +9,13 @@ public sealed class BusNoticeLimiterTests
     public void A_flood_shows_ten_notices_a_minute_and_its_totals_and_hides_no_other_kind()
     {
         List<string> lines = [];
-        ManualTimer time = new();
+        FakeTimeProvider time = new();
         using (BusNoticeLimiter limiter = new(notice => lines.Add(notice.Description), time))
         {
             Flood(limiter, BusNoticeKind.Expired, 1000);
             Flood(limiter, BusNoticeKind.Duplicate, 1);
-            time.Fire();
-            time.Fire();
+            time.Advance(TimeSpan.FromMinutes(1));
+            time.Advance(TimeSpan.FromMinutes(1));
             Flood(limiter, BusNoticeKind.Expired, 12);
         }
 
@@ -32,17 +33,6 @@ public sealed class BusNoticeLimiterTests
         for (int i = 0; i < count; i++)
         {
             limiter.OnNotice(new BusNotice(kind, new Topic("t"), null, kind.ToString()));
-        }
-    }
-
-    private sealed class ManualTimer : TimeProvider
-    {
-        public Action Fire { get; private set; } = () => { };
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            Fire = () => callback(state);
-            return base.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, period);
         }
     }
 }

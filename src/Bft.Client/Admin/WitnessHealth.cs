@@ -20,7 +20,7 @@ public sealed record WitnessHealth(WitnessIndex Witness, StatusFrame? Status, st
     internal static async Task<WitnessHealth> AskAsync(
         WitnessConnection connection, SessionOpener session, CancellationToken cancellationToken, bool isBrief = false)
     {
-        long start = Environment.TickCount64;
+        long start = session.Time.MonotonicMs;
         StatusFrame? status = null;
         (string? problem, bool isRefusal) = await Question.AskAsync(
             connection,
@@ -34,6 +34,6 @@ public sealed record WitnessHealth(WitnessIndex Witness, StatusFrame? Status, st
                 return status is null ? "The witness answered without a status." : null;
             },
             cancellationToken).ConfigureAwait(false);
-        return new WitnessHealth(connection.Witness, status, problem, TimeSpan.FromMilliseconds(Environment.TickCount64 - start)) { IsRefusal = isRefusal };
+        return new WitnessHealth(connection.Witness, status, problem, TimeSpan.FromMilliseconds(session.Time.MonotonicMs - start)) { IsRefusal = isRefusal };
     }
 }

@@ -11,7 +11,7 @@ internal static class ClusterFileWatch
     public static async Task RunAsync(BftClient client, string path, CancellationToken disposed)
     {
         // Most commands end before this, and so pay nothing for the watch.
-        await Task.Delay(Interval, disposed).ConfigureAwait(false);
+        await Task.Delay(Interval, client.Time, disposed).ConfigureAwait(false);
         FileWatch files = new(path, ClusterFile.ChainPathOf(path));
         if (!PathTarget.MayBePipe(path))
         {
@@ -21,7 +21,7 @@ internal static class ClusterFileWatch
 
         while (true)
         {
-            await Task.Delay(Polling.PauseFor(Interval), disposed).ConfigureAwait(false);
+            await Task.Delay(Polling.PauseFor(Interval, client.Time), client.Time, disposed).ConfigureAwait(false);
             if (files.HasChanged())
             {
                 Reload(client, path, unless: null);

@@ -35,6 +35,7 @@ internal sealed class CommitteeTracker : IDisposable
     public CommitteeTracker(BftClientOptions options, ISigner identity)
     {
         (_options, _identity) = (options, identity);
+        RoomRefusals = new RoomRefusals(options.Time);
         Committee known = options.Cluster.Committee;
         _copy = options.DataFolder is { } folder ? DataFolders.ChainOf(folder, known.Cluster) : null;
         _current = ViewOf(options.Cluster, _copy is null ? known : CommitteeFiles.LoadCopy(_copy, known));
@@ -47,7 +48,9 @@ internal sealed class CommitteeTracker : IDisposable
 
     public DirectoryFollower? Directory { get; set; }
 
-    public RoomRefusals RoomRefusals { get; } = new();
+    public RoomRefusals RoomRefusals { get; }
+
+    public TimeProvider Time => _options.Time;
 
     public long BytesTransferred
     {
@@ -98,7 +101,10 @@ internal sealed class CommitteeTracker : IDisposable
             witness = witness with { Key = default };
             if (!_connections.TryGetValue(witness, out WitnessConnection? connection))
             {
-                connection = new WitnessConnection(witness, _options.Cluster.Limits, _options.ConnectTimeout, Notify, _options.Proxy);
+                connection = new WitnessConnection(witness, _options.Cluster.Limits, _options.ConnectTimeout, Notify, _options.Proxy)
+                {
+                    Time = Time,
+                };
                 _connections.Add(witness, connection);
             }
 
@@ -167,7 +173,7 @@ internal sealed class CommitteeTracker : IDisposable
         SessionOpener session = new(committee.Cluster, _identity)
         {
             Committee = committee,
-            Time = _options.Time,
+            Time = Time,
             OnLearned = Learn,
             RoomRefusals = RoomRefusals,
             OnDirectory = (witness, digest) => Directory?.OnShown(witness, digest),

@@ -1,7 +1,5 @@
 using Bft.Wire.Dialing;
 using Grpc.Core;
-using Polly;
-using Polly.Retry;
 
 namespace Bft.Client;
 
@@ -12,15 +10,7 @@ internal static class Question
     private const long EnhanceYourCalm = 0xb;
 
     /// <summary>The pauses add up to more than the 5 s for which a witness tracks an abandoned call.</summary>
-    private static readonly ResiliencePipeline SlowingDown = new ResiliencePipelineBuilder()
-        .AddRetry(new RetryStrategyOptions
-        {
-            MaxRetryAttempts = 6,
-            BackoffType = DelayBackoffType.Exponential,
-            Delay = TimeSpan.FromMilliseconds(100),
-            ShouldHandle = arguments => ValueTask.FromResult(AsksToSlowDown(arguments.Outcome.Exception)),
-        })
-        .Build();
+    private static readonly Backoff SlowingDown = new(FirstMs: 200, MaxMs: 6_400, RetriesMax: 6);
 
     /// <param name="connection">To the witness; its <see cref="WitnessConnection.ConnectTimeout"/> is how long the answer may make no progress.</param>
     /// <param name="ask">Opens the call and reads the answer; returns what is wrong with it, or null. It may be repeated.</param>
@@ -32,7 +22,8 @@ internal static class Question
     {
         try
         {
-            return (await SlowingDown.ExecuteAsync(token => AskOnceAsync(connection, ask, token), cancellationToken).ConfigureAwait(false), false);
+            Retry retry = new(SlowingDown, connection.Time) { When = AsksToSlowDown };
+            return (await retry.RunAsync(token => AskOnceAsync(connection, ask, token), cancellationToken).ConfigureAwait(false), false);
         }
         catch (RpcException error) when (cancellationToken.IsCancellationRequested)
         {
@@ -44,7 +35,7 @@ internal static class Question
         }
     }
 
-    private static async ValueTask<string?> AskOnceAsync(
+    private static async Task<string?> AskOnceAsync(
         WitnessConnection connection, Func<Route, CancellationToken, Task<string?>> ask, CancellationToken cancellationToken)
     {
         Route route = connection.Asking;

@@ -21,7 +21,7 @@ internal static class QuorumCalls
         TimeSpan grace, CancellationToken cancellationToken)
         where T : class
     {
-        using CancellationTokenSource enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using CancellationTokenSource enough = connections[0].Time.StartTimeout(Timeout.InfiniteTimeSpan, cancellationToken);
         (List<WitnessAnswer<T>> answers, List<WitnessAnswer<T>> failures) = ([], []);
         await foreach (Task<WitnessAnswer<T>> call in Task.WhenEach(connections.Select(one => ask(one, enough.Token)))
             .ConfigureAwait(false))

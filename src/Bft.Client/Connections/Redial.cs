@@ -8,12 +8,9 @@ internal static class Redial
     /// <summary>Ends with <paramref name="cancellationToken"/> only, and quietly.</summary>
     /// <param name="session">One session, from dialling to its end; may throw whatever it likes.</param>
     /// <param name="onEnded">Told of each end.</param>
+    /// <param name="time">The clock.</param>
     /// <param name="cancellationToken">Ends it.</param>
-    public static Task RunAsync(Func<CancellationToken, Task> session, Action<Exception> onEnded, CancellationToken cancellationToken) =>
-        RunAsync(session, onEnded, TimeProvider.System, cancellationToken);
-
-    /// <summary>The same by another clock.</summary>
-    internal static async Task RunAsync(Func<CancellationToken, Task> session, Action<Exception> onEnded, TimeProvider time, CancellationToken cancellationToken)
+    public static async Task RunAsync(Func<CancellationToken, Task> session, Action<Exception> onEnded, TimeProvider time, CancellationToken cancellationToken)
     {
         Retry retry = new(Backoff.Dialing, time) { When = _ => true };
         while (!cancellationToken.IsCancellationRequested)

@@ -97,7 +97,7 @@ internal sealed class SharedRoute : IDisposable
         /// <summary>All are told, whoever dialled; but a thousand that dial all the time are not told a thousand times as often.</summary>
         private void Notify(ClientNotice notice)
         {
-            long now = Environment.TickCount64;
+            long now = TimeProvider.System.MonotonicMs;
             if (now >= Volatile.Read(ref _sayAgainAt))
             {
                 Volatile.Write(ref _sayAgainAt, now + (long)SayAgainAfter.TotalMilliseconds);

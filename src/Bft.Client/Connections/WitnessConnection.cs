@@ -36,6 +36,8 @@ internal sealed class WitnessConnection : IDisposable
 
     public TimeSpan ConnectTimeout { get; }
 
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
     /// <summary>For the next call that publishes. What is of no use now may be so for the next one.</summary>
     public Route Publishing => IsNear && _publishingNear!.IsThere ? _publishingNear.Route : _publishing.Route;
 
@@ -56,7 +58,7 @@ internal sealed class WitnessConnection : IDisposable
         + (_receivingNear?.Traffic.Total ?? 0) + (_publishingNear?.Route.Traffic.Total ?? 0);
 
     /// <summary>Whether new subscriptions should begin with another witness.</summary>
-    public bool IsAvoided => Environment.TickCount64 < Volatile.Read(ref _avoidedUntil);
+    public bool IsAvoided => Time.MonotonicMs < Volatile.Read(ref _avoidedUntil);
 
     private bool IsNear => _socket?.IsThere() == true;
 
@@ -64,7 +66,7 @@ internal sealed class WitnessConnection : IDisposable
     public void OnServing() => _hasServed = true;
 
     /// <summary>A subscription has had to leave this witness.</summary>
-    public void OnLost() => Volatile.Write(ref _avoidedUntil, Environment.TickCount64 + AvoidedMs);
+    public void OnLost() => Volatile.Write(ref _avoidedUntil, Time.MonotonicMs + AvoidedMs);
 
     public void Dispose()
     {

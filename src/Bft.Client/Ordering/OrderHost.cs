@@ -14,7 +14,7 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
     /// <summary>Records are small, and a search reads only the first of each stream.</summary>
     private const long RecordsQueueBytes = 1024 * 1024;
 
-    public long NowMs => Environment.TickCount64;
+    public long NowMs => client.Time.MonotonicMs;
 
     public ulong ClosedUpTo { get; } = Math.Max(1, client.Cluster.Committee.EraStart) - 1;
 
@@ -105,12 +105,7 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
         return copy;
     }
 
-    private CancellationTokenSource NewTimeout(long timeoutMs)
-    {
-        CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        timeout.CancelAfter(TimeSpan.FromMilliseconds(timeoutMs));
-        return timeout;
-    }
+    private CancellationTokenSource NewTimeout(long timeoutMs) => client.Time.StartTimeout(TimeSpan.FromMilliseconds(timeoutMs), cancellationToken);
 
     private void ThrowIfEnded()
     {

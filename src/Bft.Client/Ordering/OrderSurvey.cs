@@ -158,7 +158,7 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
             return $"It needs {quorum} of its {orderers.Length} orderers. {string.Join(' ', reasons)}";
         }
 
-        OrdererInfo[] silent = [.. orderers.Where(one => !(DateTimeOffset.UtcNow - one.LastRecord < Silence) || absent.ContainsKey(one.Key)
+        OrdererInfo[] silent = [.. orderers.Where(one => !(client.Time.GetUtcNow() - one.LastRecord < Silence) || absent.ContainsKey(one.Key)
             || _latest.GetValueOrDefault(one.Key) is not { } record
             || (record is { State: OrdererState.Normal, Commit: null } && record.Call <= (record.Opening?.Vote.Term ?? 0)))];
         string names = NamesOf(silent.Select(one => one.Key).Except(absent.Keys));

@@ -74,7 +74,7 @@ public sealed class OrderWatch : IAsyncDisposable
                 return new OrderedBatch(batch, placement);
             }
 
-            Task woken = Task.WhenAny(changed, _running).WaitAsync(TimeSpan.FromMilliseconds(OrderedReader.IdleMs), cancellationToken);
+            Task woken = Task.WhenAny(changed, _running).WaitAsync(TimeSpan.FromMilliseconds(OrderedReader.IdleMs), _client.Time, cancellationToken);
             await woken.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellationToken.ThrowIfCancellationRequested();
             if (_running.IsCompleted)

@@ -54,7 +54,7 @@ internal sealed class OrdererRun
         }
     }
 
-    private static long NowMs => Environment.TickCount64;
+    private long NowMs => _client.Time.MonotonicMs;
 
     private Topic Topic => _order.Topic;
 
@@ -115,7 +115,7 @@ internal sealed class OrdererRun
             await Task.WhenAll(tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (hasRead.Task.IsCompleted && tasks[2].Exception?.InnerException is null or PublishException)
             {
-                using CancellationTokenSource soon = new(options.DisposeTimeout);
+                using CancellationTokenSource soon = _client.Time.StartTimeout(options.DisposeTimeout);
 
                 // After a failed reading the orderer starts again at once, and can go on leading.
                 if (stopping.IsCancellationRequested)
@@ -265,11 +265,11 @@ internal sealed class OrdererRun
     private async Task StepAsync(Publisher publisher, Task hasRead, CancellationToken ending)
     {
         await hasRead.WaitAsync(ending).ConfigureAwait(false);
-        using Timer timer = new(_ => _changed.Set());
+        using ITimer timer = _client.Time.CreateTimer(_ => _changed.Set(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         while (true)
         {
             long wakeAtMs = await StepOnceAsync(publisher, ending).ConfigureAwait(false);
-            timer.Change(Math.Clamp(wakeAtMs - NowMs, 0, ReadMs), Timeout.Infinite);
+            timer.Change(TimeSpan.FromMilliseconds(Math.Clamp(wakeAtMs - NowMs, 0, ReadMs)), Timeout.InfiniteTimeSpan);
             await _changed.WaitAsync(ending).ConfigureAwait(false);
         }
     }

@@ -137,7 +137,7 @@ public sealed class OrdererService(BftClient client)
                 // The witnesses may start after the orderer.
             }
 
-            await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(RetryDelay, client.Time, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -194,7 +194,7 @@ public sealed class OrdererService(BftClient client)
             run.MarkStopped();
         }
 
-        await Task.Delay(Timeout.Infinite, stopping).ConfigureAwait(false);
+        await Task.Delay(Timeout.InfiniteTimeSpan, client.Time, stopping).ConfigureAwait(false);
     }
 
     /// <summary>A topic that cannot be read or written starts again from its disk, and holds up no other.</summary>
@@ -215,7 +215,7 @@ public sealed class OrdererService(BftClient client)
             }
             catch (BftException failure) when (failure is SubscriptionException or PublishException or TooFewAnswersException)
             {
-                await Task.Delay(RetryDelay, stopping).ConfigureAwait(false);
+                await Task.Delay(RetryDelay, client.Time, stopping).ConfigureAwait(false);
                 if (failure.Message != reported)
                 {
                     reported = failure.Message;

@@ -18,7 +18,7 @@ internal sealed class StallWatch(BftClient client, Topic topic)
     /// <param name="cancellationToken">Ends the wait.</param>
     public async ValueTask CheckAsync(bool isWaiting, bool lacksCut, CancellationToken cancellationToken)
     {
-        long nowMs = Environment.TickCount64;
+        long nowMs = client.Time.MonotonicMs;
         isWaiting |= lacksCut;
         if (!isWaiting || _dueMs is null)
         {

@@ -22,7 +22,7 @@ public sealed class PublishMemory
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(bytesMax, BytesMin);
         BytesMax = bytesMax;
-        Scheduler = new SendScheduler(bytesMax / 4, static () => Environment.TickCount64);
+        Scheduler = new SendScheduler(bytesMax / 4, static () => TimeProvider.System.MonotonicMs);
     }
 
     /// <summary>The default limit, 128 MiB, which all clients of the process share.</summary>

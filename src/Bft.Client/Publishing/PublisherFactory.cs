@@ -26,7 +26,7 @@ internal static class PublisherFactory
         BatchFiller filler = new(limits, options, memory);
         CommitteeView first = client.Committees.Current;
         StreamReuse reuse = !options.ReuseStreams ? StreamReuse.None : journal is null ? StreamReuse.Allowed : StreamReuse.Overlapping;
-        PublisherLoop loop = new(first.Committee, first.Session.Signer, topic, filler, kept?.Journal, client.Notify, reuse)
+        PublisherLoop loop = new(first.Committee, first.Session.Signer, topic, filler, kept?.Journal, client.Notify, reuse, client.Time)
         {
             OwnBatches = client.OwnBatches,
             MayBePurged = client.HasDirectory,

@@ -44,7 +44,7 @@ internal sealed class PublisherFolder : IDisposable
             }
             catch (Exception damage) when (damage is JournalDamageException or JournalMismatchException)
             {
-                string aside = Path.Combine(folder, $"damaged-{DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()}");
+                string aside = Path.Combine(folder, $"damaged-{TimeProvider.System.WallMs}");
                 Directory.Move(run, aside);
                 onDamaged($"{damage.Message} The journal was moved to {aside}, and the publisher starts a new session.");
                 return new PublisherFolder(taken, PublisherJournal.Open(FileDisk.At(run), newId));

@@ -43,6 +43,7 @@ internal sealed class PublisherLink(WitnessConnection connection, SessionOpener 
                 _ = loop.PostAsync(driver => driver.OnFull(Witness, CallFailures.Describe(error)), cancellationToken).AsTask();
             }
         },
+        session.Time,
         cancellationToken);
 
     private async Task SessionAsync(CancellationToken cancellationToken)

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Security.Cryptography;
 using System.Threading.Channels;
 using Bft.Crypto;
@@ -33,6 +32,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
     private readonly Committee _committee;
     private readonly Topic _topic;
+    private readonly TimeProvider _time;
     private readonly BatchFiller _filler;
     private readonly Action<ClientNotice> _notify;
     private readonly bool _hasJournal;
@@ -59,8 +59,9 @@ internal sealed class PublisherLoop : IPublisherOutputs
 
     public PublisherLoop(
         Committee committee, ISigner signer, Topic topic, BatchFiller filler, PublisherJournal? journal, Action<ClientNotice> notify,
-        StreamReuse reuse = StreamReuse.None)
+        StreamReuse reuse = StreamReuse.None, TimeProvider? time = null)
     {
+        _time = time ?? TimeProvider.System;
         _committee = committee;
         _topic = topic;
         _filler = filler;
@@ -70,7 +71,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
         _onWoken = _ => Volatile.Write(ref _isWoken, 0);
         _driver = new PublisherDriver(
             committee, topic, signer, RememberedSignatures.Instance, PublisherPatience.Default, journal,
-            () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), this)
+            () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), _time.WallMs, this)
         {
             Reuse = reuse,
             OnDropped = () => notify(new JournalTrouble(
@@ -119,7 +120,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     /// <inheritdoc cref="Publisher.Resumed"/>
     public Task<bool> Resumed => _resumed.Task;
 
-    private static TimeSpan Now => Stopwatch.GetElapsedTime(0);
+    private TimeSpan Now => _time.GetElapsedTime(0);
 
     /// <inheritdoc cref="PublisherDriver.RepliesOf"/>
     public PublishReplies RepliesOf(WitnessIndex witness) => _driver.RepliesOf(witness);
@@ -128,7 +129,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         Exception? end = null;
-        using TickTimer ticks = new(TimeProvider.System, Wake);
+        using TickTimer ticks = new(_time, Wake);
         Interlocked.Increment(ref _running);
         try
         {
@@ -148,7 +149,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
                     FlushHandOvers();
                 }
 
-                StallCheck?.Look(isWaiting: _driver.InFlight > 0, Environment.TickCount64);
+                StallCheck?.Look(isWaiting: _driver.InFlight > 0, _time.MonotonicMs);
                 if (_left is not null && !_driver.IsLeaving)
                 {
                     _left.TrySetResult();
@@ -306,7 +307,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     {
         if (slot != _sent)
         {
-            (_sent, _sentAt) = (slot, Stopwatch.GetTimestamp());
+            (_sent, _sentAt) = (slot, _time.GetTimestamp());
         }
 
         BatchFrame frame = _handOver.IsDeferring ? batch with { DefersCertificate = true } : batch;
@@ -330,7 +331,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
         PendingBatch? pending = (PendingBatch?)ticket;
         if (pending is not null)
         {
-            _certifyTime = Stopwatch.GetElapsedTime(pending.Times.Taken);
+            _certifyTime = _time.GetElapsedTime(pending.Times.Taken);
             ClientTelemetry.OnCertified(pending.Times, covered.Batch.Reference.Slot == _sent ? _sentAt : null);
         }
 
@@ -343,7 +344,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
         }
     }
 
-    void IPublisherOutputs.Refused(WitnessIndex by, Refusal refusal) => StallCheck?.OnRefusal(by, refusal, Environment.TickCount64);
+    void IPublisherOutputs.Refused(WitnessIndex by, Refusal refusal) => StallCheck?.OnRefusal(by, refusal, _time.MonotonicMs);
 
     void IPublisherOutputs.Asking(int answers, int needed) => _notify(new WitnessesAsked(_topic, answers, needed));
 
@@ -374,7 +375,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
         for (int due = ticks.Take(); due > 0; due--)
         {
             _hasTicked = true;
-            _driver.OnTick(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+            _driver.OnTick(_time.WallMs);
         }
     }
 
@@ -393,7 +394,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
     {
         while (_filler.TryTake(isEnding || MayLeaveUnfilled(), _fits, out FilledBatch filled))
         {
-            _leftAt = Stopwatch.GetTimestamp();
+            _leftAt = _time.GetTimestamp();
             _handOver.OnBatch(Now);
             if (filled.Builder.BodyLength > SendQueue.CarrierBytesMax)
             {
@@ -404,7 +405,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
             try
             {
                 _driver.Submit(filled.Builder, filled.Pending);
-                filled.Pending.Times = (_leftAt, Stopwatch.GetTimestamp());
+                filled.Pending.Times = (_leftAt, _time.GetTimestamp());
             }
             catch (Exception refused)
             {
@@ -435,7 +436,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
             // The batches are spread over the round trip, so that no message waits long for the next one.
             TimeSpan spacing = TimeSpan.FromTicks(Math.Clamp(
                 _certifyTime.Ticks / _filler.PipelineDepth, PublisherOptions.BatchSpacing.Ticks, SpacingMax.Ticks));
-            return _driver.InFlight < _filler.PipelineDepth && Stopwatch.GetElapsedTime(_leftAt) >= spacing;
+            return _driver.InFlight < _filler.PipelineDepth && _time.GetElapsedTime(_leftAt) >= spacing;
         }
 
         _filler.AwaitRow();

@@ -2,6 +2,7 @@ using Bft.Client;
 using Bft.Configuration;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
+using Bft.Wire.Dialing;
 
 namespace Bft.Messaging;
 
@@ -13,7 +14,7 @@ internal static class DirectoryWaits
 {
     private const int LearningTries = 4, DeletionTries = 20;
 
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan DeletionPoll = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan HeadInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>Reads all changes that are complete.</summary>
@@ -24,17 +25,10 @@ internal static class DirectoryWaits
     public static async ValueTask LearnUnlessAsync(
         this BftClient client, Func<ClusterFile, bool> isKnown, CancellationToken cancellationToken)
     {
-        while (client.HasDirectory())
+        if (client.HasDirectory() && !isKnown(client.Cluster))
         {
-            try
-            {
-                await client.Directory.CheckAsync(isKnown, cancellationToken).ConfigureAwait(false);
-                return;
-            }
-            catch (BftException error) when (error is TooFewAnswersException or EndNotReachedException)
-            {
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
-            }
+            Retry retry = new(Backoff.Answers, client.Time) { When = error => error is TooFewAnswersException or EndNotReachedException };
+            await retry.RunAsync(token => client.Directory.CheckAsync(isKnown, token).AsTask(), cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -69,7 +63,7 @@ internal static class DirectoryWaits
                 break;
             }
 
-            await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(DeletionPoll, client.Time, cancellationToken).ConfigureAwait(false);
         }
 
         return client.LastPurgeOf(topic);
@@ -82,7 +76,7 @@ internal static class DirectoryWaits
     {
         while (!reached.IsCompleted)
         {
-            await reached.WaitAsync(HeadInterval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await reached.WaitAsync(HeadInterval, client.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellationToken.ThrowIfCancellationRequested();
             if (!reached.IsCompleted && client.LastPurgeOf(head.Topic) is not null)
             {

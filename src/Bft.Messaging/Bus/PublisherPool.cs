@@ -81,7 +81,7 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
     {
         lock (_gate)
         {
-            long usedBefore = Environment.TickCount64 - (long)idleTime.TotalMilliseconds;
+            long usedBefore = _client.Time.MonotonicMs - (long)idleTime.TotalMilliseconds;
             _admitted.FindAll(entry => entry.IsIdle && entry.UsedAt <= usedBefore).ForEach(Close);
         }
     }
@@ -141,14 +141,14 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
         // The stream shows a closing. A message that is sent before that is known would stay in the journal.
         while (publisher is { Stream: null, Completion.IsCompleted: false })
         {
-            await Task.Delay(OpeningInterval, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(OpeningInterval, _client.Time, cancellationToken).ConfigureAwait(false);
         }
 
         Task<PublishedMessage>? sending = null;
         while (!IsTopicClosed(publisher))
         {
             sending ??= publisher.CertifyAsync(message, receipt, cancellationToken).AsTask();
-            await ((Task)sending).WaitAsync(ClosingInterval, CancellationToken.None)
+            await ((Task)sending).WaitAsync(ClosingInterval, _client.Time, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (sending.IsCompleted)
             {
@@ -162,7 +162,7 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
 
     /// <summary>X5: a stream begins above its topic's closing, which may be further ahead than witnesses accept.</summary>
     private bool IsTopicClosed(Publisher publisher) => publisher.Stream?.Incarnation.Counter
-        > _client.Cluster.Committee.CounterAt(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()) + Incarnation.AheadMax;
+        > _client.Cluster.Committee.CounterAt(_client.Time.WallMs) + Incarnation.AheadMax;
 
     private async ValueTask<T> UseAsync<T>(
         Topic topic, Message message, Func<Publisher, Message, CancellationToken, ValueTask<T>> use, CancellationToken cancellationToken)
@@ -214,7 +214,7 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
     {
         lock (_gate)
         {
-            entry.UsedAt = Environment.TickCount64;
+            entry.UsedAt = _client.Time.MonotonicMs;
             if (--entry.Users == 0 && entry.IsClosing)
             {
                 entry.Unused.TrySetResult();
@@ -237,7 +237,7 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
             {
                 while (MakeRoom())
                 {
-                    await Task.Delay(RoomInterval).ConfigureAwait(false);
+                    await Task.Delay(RoomInterval, _client.Time).ConfigureAwait(false);
                 }
             });
         }
@@ -253,7 +253,7 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
             _admitted.Where(entry => !entry.IsClosing && entry.IsIdle).OrderBy(entry => entry.UsedAt).Take(wanted)
                 .ToList().ForEach(Close);
             wanted = _waiting.Count - _admitted.Count(entry => entry.IsClosing);
-            _admitted.Where(entry => !entry.IsClosing && entry.OpenedAt <= Environment.TickCount64 - TurnMs).Take(wanted)
+            _admitted.Where(entry => !entry.IsClosing && entry.OpenedAt <= _client.Time.MonotonicMs - TurnMs).Take(wanted)
                 .ToList().ForEach(Close);
             return _isMakingRoom = _waiting.Count > 0;
         }
@@ -277,7 +277,7 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
             Publisher publisher = await _client.OpenPublisherAsync(entry.Topic, options).ConfigureAwait(false);
             try
             {
-                entry.OpenedAt = Environment.TickCount64;
+                entry.OpenedAt = _client.Time.MonotonicMs;
                 entry.Opened.SetResult(publisher);
                 await UntilUnusedAsync(entry, publisher).ConfigureAwait(false);
                 if (!IsTopicClosed(publisher))

@@ -139,7 +139,7 @@ internal sealed class Encryption(MessageBus bus) : IAsyncDisposable
         await DirectoryAsync(cancellationToken).ConfigureAwait(false);
         if (recipients.Any(recipient => PresentOf(recipient.Key) is null))
         {
-            await Task.Delay(KeyWait, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(KeyWait, bus.Client.Time, cancellationToken).ConfigureAwait(false);
         }
 
         return SealerOf(topic, findRecipients(), replyKey is null ? null : Convert.FromHexString(replyKey));

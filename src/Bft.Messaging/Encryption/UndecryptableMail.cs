@@ -59,7 +59,7 @@ internal static class UndecryptableMail
             Task<bool> next = mail.MoveNextAsync().AsTask();
             do
             {
-                await ((Task)next).WaitAsync(QuietTime, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await ((Task)next).WaitAsync(QuietTime, bus.Client.Time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
             while (!next.IsCompleted && isBusy());
 

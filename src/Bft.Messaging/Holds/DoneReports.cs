@@ -23,14 +23,14 @@ internal sealed class DoneReports(BftClient client, Topic topic, string consumer
     {
         HashSet<Slot> all = IsNamed ? [.. ends] : [];
         Slot[] changed = [.. generation == _generation ? all.Except(_sent) : all];
-        bool isRepeat = Environment.TickCount64 >= _repeatedAt + _repeatMs;
+        bool isRepeat = client.Time.MonotonicMs >= _repeatedAt + _repeatMs;
         await client.ReportDoneAsync(topic, consumer, generation, isRepeat ? all : changed, _restore.ThrowIfRestored, cancellationToken)
             .ConfigureAwait(false);
         _sent = all;
         _generation = generation;
         if (isRepeat)
         {
-            _repeatedAt = Environment.TickCount64;
+            _repeatedAt = client.Time.MonotonicMs;
             _repeatMs = Math.Min(2 * _repeatMs, RepeatMsMax);
         }
 

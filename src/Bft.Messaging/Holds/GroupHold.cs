@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Client;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -67,14 +66,14 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
             }
 
             double pauseMs = IntervalMs * shared.Use(member => member.MemberCount) * (0.5 + Random.Shared.NextDouble());
-            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs) + (_lockTime * PauseFactor), cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs) + (_lockTime * PauseFactor), bus.Client.Time, cancellationToken).ConfigureAwait(false);
         }
     }
 
     /// <summary>Call it when the member's last record is certified, and with it all that the member knows.</summary>
     public async Task ReportLastAsync()
     {
-        using CancellationTokenSource limit = new(LastReportTimeout);
+        using CancellationTokenSource limit = bus.Client.Time.StartTimeout(LastReportTimeout);
         await ReportAsync(member => member.Log.ProgressOf(records.Subject), limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -192,10 +191,10 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
 
     private TopicProgress CopyOf(TopicProgress progress)
     {
-        long begun = Stopwatch.GetTimestamp();
+        long begun = bus.Client.Time.GetTimestamp();
         TopicProgress copy = new();
         copy.Merge(new ProgressSection(records.Subject, progress.Generation, progress.Finished, []));
-        _lockTime = Stopwatch.GetElapsedTime(begun);
+        _lockTime = bus.Client.Time.GetElapsedTime(begun);
         return copy;
     }
 

@@ -43,7 +43,7 @@ internal static class LetterReports
         int reported = 0;
         while (true)
         {
-            await Task.Delay(Interval, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Interval, bus.Client.Time, cancellationToken).ConfigureAwait(false);
 
             // The other streams in the progress are those of letters.
             HashSet<StreamKey> jobStreams = [.. jobs.Ends().Positions.Keys.Select(StreamKey.Of)];

@@ -29,7 +29,7 @@ internal sealed class LetterSweep(BftClient client, Topic letters, SharedMember 
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task RunIfDueAsync(ParkedMessages parked, TopicProgress done, Cursor jobs, CancellationToken cancellationToken)
     {
-        long begunMs = Environment.TickCount64;
+        long begunMs = client.Time.MonotonicMs;
         if (begunMs < _dueMs || !client.Cluster.MayRead(letters, client.Identity))
         {
             return;
@@ -55,7 +55,7 @@ internal sealed class LetterSweep(BftClient client, Topic letters, SharedMember 
             }
         });
         _swept = state;
-        _dueMs += (Environment.TickCount64 - begunMs) * PauseFactor;
+        _dueMs += (client.Time.MonotonicMs - begunMs) * PauseFactor;
     }
 
     private static IEnumerable<JobId> JobsOf(ParkedCopy copy) => copy.Messages.Select(job => new JobId(job.Stream, job.From));

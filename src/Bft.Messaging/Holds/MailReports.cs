@@ -69,7 +69,7 @@ internal sealed class MailReports : IAsyncDisposable
         await _ending.CancelAsync().ConfigureAwait(false);
         await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _ending.Dispose();
-        using CancellationTokenSource limit = new(LastReportTimeout);
+        using CancellationTokenSource limit = _bus.Client.Time.StartTimeout(LastReportTimeout);
         await SendAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -77,7 +77,7 @@ internal sealed class MailReports : IAsyncDisposable
     {
         while (true)
         {
-            await Task.Delay(Interval, _ending.Token).ConfigureAwait(false);
+            await Task.Delay(Interval, _bus.Client.Time, _ending.Token).ConfigureAwait(false);
             await SendAsync(_ending.Token).ConfigureAwait(false);
         }
     }

@@ -51,7 +51,7 @@ internal sealed class Parking(TopicStreams streams, string consumer, ParkedMessa
     {
         ILookup<StreamKey, JobRange> finished = done.Finished.ToLookup(range => range.Stream);
         Part[] parts = [.. _ends.Select(end => new Part(end.Key, FirstNeeded(done, end.Key), end.Value))
-            .Where(part => part.From < part.End && _pausedUntil.GetValueOrDefault(part.Stream) <= Environment.TickCount64)];
+            .Where(part => part.From < part.End && _pausedUntil.GetValueOrDefault(part.Stream) <= streams.Client.Time.MonotonicMs)];
         _ends = streams.Ends().Positions.Keys.ToDictionary(id => id, id => finished[StreamKey.Of(id)].LastOrDefault().To.Sequence);
 
         // An idle consumer asks the witnesses nothing.
@@ -143,7 +143,7 @@ internal sealed class Parking(TopicStreams streams, string consumer, ParkedMessa
 
         if (part.From < part.End)
         {
-            _pausedUntil[part.Stream] = Environment.TickCount64 + (needed / ScannedBytesPerMs);
+            _pausedUntil[part.Stream] = streams.Client.Time.MonotonicMs + (needed / ScannedBytesPerMs);
         }
     }
 

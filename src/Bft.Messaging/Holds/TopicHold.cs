@@ -116,7 +116,7 @@ public sealed class TopicHold : IAsyncDisposable
                 _generation = generation;
             }
 
-            Slot[] copies = parked.Release(done, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+            Slot[] copies = parked.Release(done, _streams.Client.Time.WallMs);
             await _copies.Value.Reports.SendAsync(generation, copies, cancellationToken).ConfigureAwait(false);
         }
 
@@ -124,11 +124,11 @@ public sealed class TopicHold : IAsyncDisposable
         IEnumerable<Slot> ends = _streams.Ends().Positions.Keys.Select(stream => new Slot(
             stream, new Sequence(parking?.FirstNeeded(done, stream) ?? done.SkipFinished(new(StreamKey.Of(stream), default)).Sequence)));
         await _reports.SendAsync(generation, ends, cancellationToken).ConfigureAwait(false);
-        if (parking is not null && IsNamed && _round.IsCompleted && Environment.TickCount64 >= _parkAt)
+        if (parking is not null && IsNamed && _round.IsCompleted && _streams.Client.Time.MonotonicMs >= _parkAt)
         {
             // Copies may have to wait for room, which only further reports can make. So this awaits only the last round.
             Task last = _round;
-            _parkAt = Environment.TickCount64 + ParkingEveryMs;
+            _parkAt = _streams.Client.Time.MonotonicMs + ParkingEveryMs;
             _round = Task.Run(() => parking.RunRoundAsync(done, _ending.Token), CancellationToken.None);
             await last.ConfigureAwait(false);
         }

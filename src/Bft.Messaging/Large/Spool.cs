@@ -195,7 +195,7 @@ internal sealed class Spool : IDisposable
         string spools = Path.Combine(data, "spool");
         foreach (string other in Directory.Exists(spools) ? Directory.GetDirectories(spools, $"{TemporaryPrefix}*") : [])
         {
-            using DirectoryLock? abandoned = DateTime.UtcNow - Directory.GetCreationTimeUtc(other) > TimeSpan.FromMinutes(1) ? DirectoryLock.TryTake(other) : null;
+            using DirectoryLock? abandoned = TimeProvider.System.GetUtcNow() - Directory.GetCreationTimeUtc(other) > TimeSpan.FromMinutes(1) ? DirectoryLock.TryTake(other) : null;
             if (abandoned is not null)
             {
                 TryDelete(other);

@@ -7,8 +7,6 @@ namespace Bft.Messaging;
 /// <remarks>It reads the jobs below the highest offset to learn their partitions. To convert twice changes nothing.</remarks>
 internal sealed class Version1Migration
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
-
     private readonly Topic _jobs;
     private readonly GroupRecord _old;
     private readonly JobRange[] _finished;
@@ -23,19 +21,15 @@ internal sealed class Version1Migration
     /// <summary>Converts the progress of a member that has read its history and has not begun.</summary>
     public static async Task RunAsync(BftClient client, Topic jobs, SharedMember shared, CancellationToken cancellationToken)
     {
-        while (shared.Use(member => Find(member.Log, jobs)) is { } migration)
+        if (await client.UntilAnsweredAsync(ConvertAsync, cancellationToken).ConfigureAwait(false) is { } converted)
         {
-            try
-            {
-                ProgressSection converted = await migration.ConvertAsync(client, cancellationToken).ConfigureAwait(false);
-                shared.Change(member => member.OnMigrated(converted));
-                return;
-            }
-            catch (TooFewAnswersException failure) when (!failure.IsRefusal)
-            {
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
-            }
+            shared.Change(member => member.OnMigrated(converted));
         }
+
+        // Another member may have converted it while this one waited for the witnesses.
+        async Task<ProgressSection?> ConvertAsync(CancellationToken token) => shared.Use(member => Find(member.Log, jobs)) is { } migration
+            ? await migration.ConvertAsync(client, token).ConfigureAwait(false)
+            : null;
     }
 
     /// <summary>Converts the progress in a log that somebody has read who is no member.</summary>

@@ -27,7 +27,7 @@ public sealed class Consumer : IAsyncDisposable
     private readonly HashSet<Job> _delivered = []; // under the member's lock; bound: MaxAckPending
 #pragma warning disable CA2213 // A late caller may still read their tokens.
     private readonly CancellationTokenSource _ending = new();
-    private readonly CancellationTokenSource _abort = new();
+    private readonly CancellationTokenSource _abort;
 #pragma warning restore CA2213
     private readonly Task _running;
     private readonly Lazy<Task> _end;
@@ -50,7 +50,8 @@ public sealed class Consumer : IAsyncDisposable
             AllowsGaps = options.AllowGaps,
         };
         ulong run = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
-        _shared = new SharedMember(new QueueMember(run, store.Subject, settings, isGroup: store is GroupTopic), bus.Options.Time);
+        _shared = new SharedMember(new QueueMember(run, store.Subject, settings, isGroup: store is GroupTopic), bus.Options.Time, bus.Client.Time);
+        _abort = bus.Client.Time.StartTimeout(Timeout.InfiniteTimeSpan);
         _hold = store is GroupTopic group ? new GroupHold(bus, streams, group, _shared, options.DeadLetterTopic) : null;
         _gaps = new GapGuard(bus, streams, options, _shared);
         ContentLoader loader = new(bus, streams, store, _shared, _gaps, options.AllowGaps);

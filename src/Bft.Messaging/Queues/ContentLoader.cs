@@ -1,6 +1,7 @@
 using Bft.Client;
 using Bft.Crypto;
 using Bft.Storage;
+using Bft.Wire.Dialing;
 
 namespace Bft.Messaging;
 
@@ -17,20 +18,9 @@ internal sealed class ContentLoader(
     private readonly SpoolBudget _budget = new(bus.Options.SpoolBytesPerSenderMax);
 
     /// <remarks>A witness also refuses a key that has too many calls. If it may not read, the consumer's own reading ends.</remarks>
-    public async Task FetchWantedAsync(CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            try
-            {
-                await FetchUntilRefusedAsync(cancellationToken).ConfigureAwait(false);
-            }
-            catch (SubscriptionRefusedException)
-            {
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
-            }
-        }
-    }
+    public Task FetchWantedAsync(CancellationToken cancellationToken) =>
+        new Retry(Backoff.Answers, bus.Client.Time) { When = error => error is SubscriptionRefusedException }
+            .RunAsync(FetchUntilRefusedAsync, cancellationToken);
 
     /// <summary>Each large job has a task and a spool of its own, so that it holds up no small one.</summary>
     public async Task CollectLargeAsync(CancellationToken cancellationToken)
@@ -78,7 +68,7 @@ internal sealed class ContentLoader(
             await OnMissingAsync(missing, position => jobs[position], cancellationToken).ConfigureAwait(false);
             if (jobs.Contains(null))
             {
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(RetryDelay, bus.Client.Time, cancellationToken).ConfigureAwait(false);
                 await streams.RefreshAsync(cancellationToken).ConfigureAwait(false);
             }
         }
@@ -126,7 +116,7 @@ internal sealed class ContentLoader(
         catch (SubscriptionRefusedException)
         {
             // The job still lacks its content, so another task tries again.
-            await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(RetryDelay, bus.Client.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         catch (IOException full) when (DiskException.IsNoRoom(full))
         {

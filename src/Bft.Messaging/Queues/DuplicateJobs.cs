@@ -18,8 +18,6 @@ internal sealed class DuplicateJobs(MessageBus bus, TopicStreams streams, int wi
     /// <summary>The size of a batch is not known before it is read, so each further round reads twice as many.</summary>
     private const ulong FirstBatches = 4;
 
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
-
     private readonly Dictionary<UInt128, Place> _last = []; // bound: the window, for each sender
     private readonly Dictionary<UInt128, Place> _beforeLast = []; // bound: the same
     private readonly Dictionary<string, Queue<UInt128>> _windows = new(StringComparer.Ordinal); // bound: the same
@@ -108,20 +106,8 @@ internal sealed class DuplicateJobs(MessageBus bus, TopicStreams streams, int wi
     }
 
     /// <summary>A worker outlasts the time in which too few witnesses answer.</summary>
-    private async Task<IReadOnlyList<StreamInfo>> ListStreamsAsync(CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            try
-            {
-                return await bus.Client.GetStreamsAsync(streams.Topic, null, cancellationToken).ConfigureAwait(false);
-            }
-            catch (TooFewAnswersException failure) when (!failure.IsRefusal)
-            {
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
-            }
-        }
-    }
+    private Task<IReadOnlyList<StreamInfo>> ListStreamsAsync(CancellationToken cancellationToken) =>
+        bus.Client.UntilAnsweredAsync(token => bus.Client.GetStreamsAsync(streams.Topic, null, token), cancellationToken);
 
     private EarlierCopy? Add(Copy copy)
     {

@@ -58,7 +58,7 @@ internal sealed class MessageFetcher(TopicStreams streams)
             if (left.Values.Sum(queue => queue.Count) == before)
             {
                 // A stream waits for the one that it continues, so the end of that one must be known.
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(RetryDelay, streams.Client.Time, cancellationToken).ConfigureAwait(false);
                 await streams.RefreshAsync(cancellationToken).ConfigureAwait(false);
             }
         }

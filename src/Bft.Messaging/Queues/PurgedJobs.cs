@@ -50,7 +50,9 @@ internal sealed class PurgedJobs
     {
         await _shared.UntilAsync(member => member.Log.HasHistory, isChore: true, cancellationToken).ConfigureAwait(false);
         (Topic Topic, ulong? Counter, bool IsDeleted)[] purges = [];
-        for (long pauseMs = 0, dueMs = 0; ; await Task.Delay(PauseMinMs, cancellationToken).ConfigureAwait(false))
+        long pauseMs = 0;
+        long dueMs = 0;
+        while (true)
         {
             Task changed = Client.NextDirectory();
             if (KnownPurges() is var now && !now.SequenceEqual(purges))
@@ -66,8 +68,9 @@ internal sealed class PurgedJobs
             }
 
             long waitMs = purges.Length == 0 ? PauseMaxMs : Math.Clamp(dueMs - _shared.NowMs, 0, PauseMaxMs);
-            await changed.WaitAsync(TimeSpan.FromMilliseconds(waitMs), cancellationToken)
+            await changed.WaitAsync(TimeSpan.FromMilliseconds(waitMs), Client.Time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(TimeSpan.FromMilliseconds(PauseMinMs), Client.Time, cancellationToken).ConfigureAwait(false);
         }
     }
 

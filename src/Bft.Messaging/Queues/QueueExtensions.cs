@@ -81,7 +81,7 @@ public static class QueueExtensions
 
             // It has closed all its calls, because workers that each held a few would keep one another from starting.
             options = options with { StopAfter = options.StopAfter - loop.Handled };
-            await Task.Delay(NoRoomPause * (0.5 + Random.Shared.NextDouble()), cancellationToken).ConfigureAwait(false);
+            await Task.Delay(NoRoomPause * (0.5 + Random.Shared.NextDouble()), bus.Client.Time, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -38,7 +38,7 @@ internal sealed class RecordExchange(MessageBus bus, TopicStreams jobs, IProgres
             await shared.UntilAsync(member => (asked = member.CatchUps) > done, isChore: true, cancellationToken).ConfigureAwait(false);
             while (!await TryCatchUpAsync(cancellationToken).ConfigureAwait(false))
             {
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(RetryDelay, bus.Client.Time, cancellationToken).ConfigureAwait(false);
             }
 
             shared.Change(member => member.OnCaughtUp(asked));
@@ -114,8 +114,7 @@ internal sealed class RecordExchange(MessageBus bus, TopicStreams jobs, IProgres
 
     private async Task<bool> LearnStreamsAsync(CancellationToken cancellationToken)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(store is GroupTopic ? Timeout.InfiniteTimeSpan : StreamsTimeout);
+        using CancellationTokenSource limit = bus.Client.Time.StartTimeout(store is GroupTopic ? Timeout.InfiniteTimeSpan : StreamsTimeout, cancellationToken);
         try
         {
             return await jobs.RefreshAsync(limit.Token).ConfigureAwait(false);

@@ -17,14 +17,14 @@ internal sealed class RoomCheck(BftClient client, Topic topic)
         ? $"the witnesses have no room for another call: {why}"
         : null;
 
-    public void OnJob() => Volatile.Write(ref _patientUntilMs, Environment.TickCount64 + _patienceMs);
+    public void OnJob() => Volatile.Write(ref _patientUntilMs, client.Time.MonotonicMs + _patienceMs);
 
     /// <summary>Call it only while the worker has no job.</summary>
     /// <exception cref="SubscriptionRefusedException">The worker should close its calls, and try again later.</exception>
     public void ThrowIfNoRoom()
     {
         // Without f + 1 witnesses, the others are no quorum.
-        if (Environment.TickCount64 >= Volatile.Read(ref _patientUntilMs)
+        if (client.Time.MonotonicMs >= Volatile.Read(ref _patientUntilMs)
             && WhyNoRoom(client, client.Cluster.Committee.Size.OneCorrect) is { } why)
         {
             throw new SubscriptionRefusedException(topic, why) { IsOutOfCalls = true };

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Runtime.ExceptionServices;
 
 namespace Bft.Messaging;
@@ -15,13 +14,19 @@ internal sealed class SharedMember
     private readonly Signal _changed = new();
     private readonly Signal _chores = new();
     private readonly Signal _woken = new();
-    private readonly long _begun = Stopwatch.GetTimestamp();
+    private readonly TimeProvider _steady;
+    private readonly long _begun;
     private Exception? _failure;
     private bool _isAsleep;
     private long _wallMs;
 
-    public SharedMember(QueueMember member, TimeProvider time)
+    /// <param name="member">The state machine.</param>
+    /// <param name="time">Dates the messages.</param>
+    /// <param name="steady">Measures the timeouts.</param>
+    public SharedMember(QueueMember member, TimeProvider time, TimeProvider steady)
     {
+        _steady = steady;
+        _begun = steady.GetTimestamp();
         (_member, _time, _wallMs) = (member, time, time.GetUtcNow().ToUnixTimeMilliseconds());
         member.SetTime(0, _wallMs);
     }
@@ -33,7 +38,7 @@ internal sealed class SharedMember
     /// <remarks>That clock moves only with a tick, so that no job overtakes a delayed one which became due before it.</remarks>
     public long WallLagMs => Math.Max(0, _time.GetUtcNow().ToUnixTimeMilliseconds() - _wallMs);
 
-    public long NowMs => (long)Stopwatch.GetElapsedTime(_begun).TotalMilliseconds;
+    public long NowMs => (long)_steady.GetElapsedTime(_begun).TotalMilliseconds;
 
     public void Fail(Exception error) => Change(_ => _failure ??= error);
 
@@ -56,10 +61,10 @@ internal sealed class SharedMember
         // An exception for each timeout would cost more than the ticks that the sleep saves.
         if (!woken.IsCompleted)
         {
-            await Task.WhenAny(woken, Task.Delay(IdleTickMs, cancellationToken)).ConfigureAwait(false);
+            await Task.WhenAny(woken, Task.Delay(TimeSpan.FromMilliseconds(IdleTickMs), _steady, cancellationToken)).ConfigureAwait(false);
         }
 
-        await Task.Delay(woken.IsCompleted ? TickMs : 0, cancellationToken).ConfigureAwait(false);
+        await Task.Delay(TimeSpan.FromMilliseconds(woken.IsCompleted ? TickMs : 0), _steady, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Uses the member, and wakes no task that waits for it.</summary>

@@ -8,8 +8,6 @@ namespace Bft.Messaging;
 /// <summary>The streams of a topic that a consumer knows, with their ends. Records name them only by a key. Thread-safe.</summary>
 internal sealed class TopicStreams(BftClient client, Topic topic)
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
-
     private readonly Dictionary<StreamKey, (StreamId Stream, Sequence End)> _streams = []; // bound: the topic's streams
     private readonly Lock _gate = new();
     private readonly Dictionary<StreamKey, (ulong Counter, string Sender)> _read = []; // bound: the topic's streams
@@ -27,20 +25,8 @@ internal sealed class TopicStreams(BftClient client, Topic topic)
     public Action<TopicPurged, HashSet<StreamKey>>? Purged { get; set; }
 
     /// <summary>Returns a topic's end. A worker outlasts the time in which too few witnesses take the last batches.</summary>
-    public static async Task<Cursor> HeadAsync(BftClient client, Topic topic, CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            try
-            {
-                return await client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false);
-            }
-            catch (EndNotReachedException)
-            {
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
-            }
-        }
-    }
+    public static Task<Cursor> HeadAsync(BftClient client, Topic topic, CancellationToken cancellationToken) =>
+        client.UntilAnsweredAsync(token => client.GetHeadAsync(topic, token), cancellationToken);
 
     /// <summary>Asks the witnesses for all streams. Returns whether there is one.</summary>
     public async Task<bool> RefreshAsync(CancellationToken cancellationToken)

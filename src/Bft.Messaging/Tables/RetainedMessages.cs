@@ -67,7 +67,10 @@ public sealed class RetainedMessages<T>
     /// <summary>Is called with each name whose <see cref="Snapshot(string)"/> has changed. It must change nothing here.</summary>
     public Action<string>? Changed { get => _last.RowChanged; set => _last.RowChanged = value; }
 
-    private static long NowMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+    /// <summary>Decides what has expired.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    private long NowMs => Time.WallMs;
 
     /// <summary>Tells whether anything is kept for a name, which may be only the marker of a deletion.</summary>
     public bool Contains(string name) => _last.Rows.ContainsKey(name);
@@ -158,7 +161,7 @@ public sealed class RetainedMessages<T>
 
     private static bool IsEmpty(T message) => message.Message.Payload.IsEmpty;
 
-    private static bool IsExpired(T message) => message.Envelope.Expires is { } end && end <= DateTimeOffset.UtcNow;
+    private bool IsExpired(T message) => message.Envelope.Expires is { } end && end <= Time.GetUtcNow();
 
     private static SavedMessage Save(Write write, Message message) => new(
         write.Publisher.ToString(), message.Subject, message.ContentType, message.Headers ?? [], message.Payload,

@@ -29,7 +29,7 @@ internal static class AddressRace
                 }
 
                 Task<Task<Socket>> first = Task.WhenAny(running);
-                if (untried.Count > 0 && await Task.WhenAny(first, Task.Delay(HeadStart, over.Token)).ConfigureAwait(false) != first)
+                if (untried.Count > 0 && await Task.WhenAny(first, Task.Delay(HeadStart, TimeProvider.System, over.Token)).ConfigureAwait(false) != first)
                 {
                     cancellationToken.ThrowIfCancellationRequested();
                     continue;

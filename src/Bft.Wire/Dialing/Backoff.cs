@@ -9,6 +9,9 @@ internal sealed record Backoff(int FirstMs, int MaxMs, int RetriesMax = int.MaxV
     /// <summary>For a connection, which should be back as soon as the other side is.</summary>
     public static Backoff Dialing { get; } = new(FirstMs: 50, MaxMs: 2_000);
 
+    /// <summary>For a call that a caller waits for, while too few witnesses answer.</summary>
+    public static Backoff Answers { get; } = new(FirstMs: 200, MaxMs: 1_000);
+
     /// <summary>For work in the background, whose failures are reported.</summary>
     public static Backoff Background { get; } = new(FirstMs: 1_000, MaxMs: 2_000);
 

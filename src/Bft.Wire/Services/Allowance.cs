@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Wire.Frames;
 
 namespace Bft.Wire.Services;
@@ -62,7 +61,7 @@ public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long 
     /// <param name="amount">At least 0.</param>
     /// <param name="cancellationToken">Nothing more is read.</param>
     public ValueTask PayAsync(long amount, CancellationToken cancellationToken) =>
-        Spend(amount, Now()) is { Ticks: > 0 } wait ? new ValueTask(Task.Delay(wait, cancellationToken)) : ValueTask.CompletedTask;
+        Spend(amount, Now()) is { Ticks: > 0 } wait ? new ValueTask(Task.Delay(wait, TimeProvider.System, cancellationToken)) : ValueTask.CompletedTask;
 
     /// <summary>The same without debts of its own: what is not covered here is paid from an allowance that many have in common.</summary>
     /// <param name="amount">At least 0.</param>
@@ -101,7 +100,7 @@ public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long 
         return Math.Min(_max, _balance + (passed * perSecond / 1_000_000));
     }
 
-    private static long Now() => (long)Stopwatch.GetElapsedTime(0).TotalMicroseconds;
+    private static long Now() => (long)TimeProvider.System.GetElapsedTime(0).TotalMicroseconds;
 
     private static long CostOfAcks(int bytes) => Frame + (PerKiB * bytes / 1024);
 }

@@ -11,7 +11,7 @@ public sealed class RedialTests
         int sessions = 0;
         int ends = 0;
 
-        await Redial.RunAsync(_ => Task.FromResult(++sessions), _ => ends++, over.Token).WaitAsync(TimeSpan.FromMinutes(1));
+        await Redial.RunAsync(_ => Task.FromResult(++sessions), _ => ends++, TimeProvider.System, over.Token).WaitAsync(TimeSpan.FromMinutes(1));
 
         Assert.InRange(sessions, 1, 40); // 50 ms after the first one, and then more
         Assert.Equal(sessions, ends);

@@ -32,7 +32,7 @@ public sealed class ByteCreditTests
         long began = Stopwatch.GetTimestamp();
         for (int frame = 0; frame < 20; frame++)
         {
-            await _credit.WaitForRoomAsync(CancellationToken.None);
+            await _credit.WaitForRoomAsync(TimeProvider.System, CancellationToken.None);
         }
 
         Assert.InRange(Stopwatch.GetElapsedTime(began), TimeSpan.FromMilliseconds(490), TimeSpan.FromSeconds(5));
@@ -42,7 +42,7 @@ public sealed class ByteCreditTests
     public async Task R6_whoever_waits_reads_on_when_bytes_are_taken()
     {
         _credit.Add(150);
-        Task waiting = _credit.WaitForRoomAsync(CancellationToken.None).AsTask();
+        Task waiting = _credit.WaitForRoomAsync(TimeProvider.System, CancellationToken.None).AsTask();
         _credit.Remove(50);
         Assert.False(waiting.IsCompleted);
 
@@ -62,7 +62,7 @@ public sealed class ByteCreditTests
         for (int i = 0; i < 20; i++)
         {
             fill();
-            Task waiting = _credit.WaitForRoomAsync(CancellationToken.None).AsTask();
+            Task waiting = _credit.WaitForRoomAsync(TimeProvider.System, CancellationToken.None).AsTask();
             Assert.False(waiting.IsCompleted);
             empty();
             await waiting;
@@ -76,7 +76,7 @@ public sealed class ByteCreditTests
     {
         _credit.Add(100);
         using CancellationTokenSource over = new();
-        Task waiting = _credit.WaitForRoomAsync(over.Token).AsTask();
+        Task waiting = _credit.WaitForRoomAsync(TimeProvider.System, over.Token).AsTask();
 
         await over.CancelAsync();
 

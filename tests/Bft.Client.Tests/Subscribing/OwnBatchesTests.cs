@@ -10,14 +10,14 @@ public sealed class OwnBatchesTests
 
     private readonly OwnBatches _own;
     private readonly Slot _first, _second;
-    private long _nowMs;
+    private readonly SteppedClock _clock = new();
     private int _searches;
 
     public OwnBatchesTests()
     {
         TestStream stream = new TestCluster(4).Stream(1);
         (_first, _second) = (stream.Append().Reference.Slot, stream.Append().Reference.Slot);
-        _own = new OwnBatches(() => _nowMs);
+        _own = new OwnBatches(_clock);
         _own.OnCertified(Orders, _first);
     }
 
@@ -62,7 +62,8 @@ public sealed class OwnBatchesTests
         topic,
         () =>
         {
-            (_nowMs, _searches) = (_nowMs + 1000, _searches + 1);
+            _clock.NowMs += 1000;
+            _searches++;
             Cursor end = new(topic);
             if (findTip() is { } tip)
             {
@@ -72,4 +73,14 @@ public sealed class OwnBatchesTests
             return Task.FromResult(new TopicEnd(end, []));
         },
         CancellationToken.None);
+
+    /// <summary>Only the test moves its time, but its timers are real, so that a pause between searches ends.</summary>
+    private sealed class SteppedClock : TimeProvider
+    {
+        public long NowMs { get; set; }
+
+        public override long TimestampFrequency => 1000;
+
+        public override long GetTimestamp() => NowMs;
+    }
 }

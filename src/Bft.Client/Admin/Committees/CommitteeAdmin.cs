@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Membership;
@@ -33,6 +32,8 @@ public sealed class CommitteeAdmin : IAsyncDisposable
             return new Ed25519Signer(seed.Span);
         }
     }
+
+    internal TimeProvider Time => _client.Time;
 
     /// <summary>The settings, with the newest committee that is known so far.</summary>
     public ClusterFile Cluster => _client.Cluster;
@@ -76,7 +77,7 @@ public sealed class CommitteeAdmin : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(terms);
         WitnessEntry own = VoterIn(status).Witness;
         string? why = CommitteeFiles.WhyInvalid(proposal.Change, status.Committee)
-            ?? (terms.ExpiresAtMs > DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() ? null
+            ?? (terms.ExpiresAtMs > _client.Time.WallMs ? null
                 : "the proposal has expired, so nothing was approved. If the change is still wanted, propose it again.");
         if (why is not null)
         {
@@ -99,7 +100,7 @@ public sealed class CommitteeAdmin : IAsyncDisposable
         CommitteeAnswer own = VoterIn(status);
         own.RequireReport();
         CommitteeAnswer answer = await AskAsync(own.Witness, new CancelRequest(proposal), cancellationToken).ConfigureAwait(false);
-        for (long begun = Stopwatch.GetTimestamp(); ; await Task.Delay(Poll, cancellationToken).ConfigureAwait(false))
+        for (long begun = _client.Time.GetTimestamp(); ; await Task.Delay(Poll, _client.Time, cancellationToken).ConfigureAwait(false))
         {
             // A change that has just taken effect explains a refusal best.
             status = await GetStatusAsync(cancellationToken).ConfigureAwait(false);
@@ -108,7 +109,7 @@ public sealed class CommitteeAdmin : IAsyncDisposable
 
             // Once f + 1 members have ended an attempt, the others follow within a moment.
             CommitteeSurvey survey = status.Survey;
-            if (survey.Refusing(proposal).Count < status.Committee.Size.OneCorrect || Stopwatch.GetElapsedTime(begun) > SpreadMax
+            if (survey.Refusing(proposal).Count < status.Committee.Size.OneCorrect || _client.Time.GetElapsedTime(begun) > SpreadMax
                 || !status.Committee.Members.Any(member => survey.VoterOf(member)?.EndedAttempt < proposal.Attempt))
             {
                 return status;

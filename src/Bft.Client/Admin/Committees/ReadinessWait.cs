@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Protocol.Membership;
 
 namespace Bft.Client;
@@ -11,9 +10,9 @@ internal sealed class ReadinessWait(CommitteeAdmin admin, CommitteeStatus state,
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(250);
 
     private readonly Dictionary<WitnessIndex, CommitteeAnswer> _answers = state.Members.ToDictionary(answer => answer.Witness.Index);
-    private long _progressAt = Stopwatch.GetTimestamp();
+    private long _progressAt = admin.Time.GetTimestamp();
 
-    private bool IsStalled => Stopwatch.GetElapsedTime(_progressAt) >= StallMax;
+    private bool IsStalled => admin.Time.GetElapsedTime(_progressAt) >= StallMax;
 
     /// <param name="isUrgent">Whether a quorum of ready members is enough.</param>
     /// <returns>The warnings.</returns>
@@ -46,11 +45,11 @@ internal sealed class ReadinessWait(CommitteeAdmin admin, CommitteeStatus state,
     private async Task<Readiness> WaitAsync(bool isUrgent)
     {
         Readiness readiness = await AskAsync(proposal.Change.Members).ConfigureAwait(false);
-        long begun = _progressAt = Stopwatch.GetTimestamp();
-        while (!readiness.Allows(isUrgent) && Stopwatch.GetElapsedTime(begun) < BehindMax && !IsStalled
+        long begun = _progressAt = admin.Time.GetTimestamp();
+        while (!readiness.Allows(isUrgent) && admin.Time.GetElapsedTime(begun) < BehindMax && !IsStalled
             && proposal.Change.Members.Where(member => readiness.Members[member.Index] == MemberReadiness.Behind).ToArray() is [_, ..] behind)
         {
-            await Task.Delay(Poll, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Poll, admin.Time, cancellationToken).ConfigureAwait(false);
             readiness = await AskAsync(behind).ConfigureAwait(false);
         }
 
@@ -65,7 +64,7 @@ internal sealed class ReadinessWait(CommitteeAdmin admin, CommitteeStatus state,
         {
             if (answer.Report?.StoredBatches > _answers.GetValueOrDefault(answer.Witness.Index)?.Report?.StoredBatches)
             {
-                _progressAt = Stopwatch.GetTimestamp();
+                _progressAt = admin.Time.GetTimestamp();
             }
 
             _answers[answer.Witness.Index] = answer;

@@ -1,8 +1,8 @@
-using System.Diagnostics;
 using Bft.Configuration;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
+using Bft.Wire.Dialing;
 
 namespace Bft.Client;
 
@@ -12,7 +12,6 @@ internal sealed class AdminHost(BftClient client, AdminLease lease, Cancellation
     /// <summary>A witness that lags would refuse a new client, so a change waits this long for the last ones too.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(500);
 
-    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan ConfirmationMax = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan ReadingPause = TimeSpan.FromSeconds(3);
 
@@ -25,23 +24,23 @@ internal sealed class AdminHost(BftClient client, AdminLease lease, Cancellation
 
     public IReadOnlyList<Slot> Tips => Follower.Tips;
 
-    public long ClockMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+    public long ClockMs => client.Time.WallMs;
 
-    public long SteadyMs => Environment.TickCount64;
+    public long SteadyMs => client.Time.MonotonicMs;
 
     private DirectoryFollower Follower => client.Committees.Directory!;
 
     public async Task AcquireLeaseAsync()
     {
-        long lastRead = Stopwatch.GetTimestamp();
+        long lastRead = client.Time.GetTimestamp();
         while (!await RetryAsync(_ => lease.TryAcquireAsync(cancellationToken)).ConfigureAwait(false))
         {
             client.Directory.IsQueued = true;
-            if (Stopwatch.GetElapsedTime(lastRead) > ReadingPause)
+            if (client.Time.GetElapsedTime(lastRead) > ReadingPause)
             {
                 // The others' changes show that the queue moves, and need not be read within the lease.
                 await RefreshAsync(hasPublished: false).ConfigureAwait(false);
-                lastRead = Stopwatch.GetTimestamp();
+                lastRead = client.Time.GetTimestamp();
             }
         }
 
@@ -93,20 +92,11 @@ internal sealed class AdminHost(BftClient client, AdminLease lease, Cancellation
     private async Task<Publisher> OpenPublisherAsync() => _publisher ??=
         await client.OpenPublisherAsync(ClusterDirectory.Topic, new() { KeepJournal = false }, cancellationToken).ConfigureAwait(false);
 
-    private async Task<T> RetryAsync<T>(Func<Func<bool>, Task<T>> ask)
+    private Task<T> RetryAsync<T>(Func<Func<bool>, Task<T>> ask)
     {
-        long begun = Stopwatch.GetTimestamp();
-        bool IsLate() => Stopwatch.GetElapsedTime(begun) > ConfirmationMax;
-        while (true)
-        {
-            try
-            {
-                return await ask(IsLate).ConfigureAwait(false);
-            }
-            catch (TooFewAnswersException failure) when (!failure.IsRefusal && !IsLate())
-            {
-                await Task.Delay(RetryPause, cancellationToken).ConfigureAwait(false);
-            }
-        }
+        long begun = client.Time.GetTimestamp();
+        bool IsLate() => client.Time.GetElapsedTime(begun) > ConfirmationMax;
+        Retry retry = new(Backoff.Answers, client.Time) { When = error => error is TooFewAnswersException { IsRefusal: false } && !IsLate() };
+        return retry.RunAsync(_ => ask(IsLate), cancellationToken);
     }
 }

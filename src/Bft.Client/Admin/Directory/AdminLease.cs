@@ -16,7 +16,7 @@ internal sealed class AdminLease(CommitteeTracker committees) : IAsyncDisposable
     private static readonly TimeSpan RenewalPause = TimeSpan.FromSeconds(2);
 
     private readonly CancellationTokenSource _disposed = new();
-    private readonly ulong _ticket = (ulong)((DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() << RandomBits)
+    private readonly ulong _ticket = (ulong)((committees.Time.WallMs << RandomBits)
         + RandomNumberGenerator.GetInt32(1 << RandomBits));
 
     private Dictionary<WitnessIndex, ulong> _terms = [];
@@ -71,7 +71,7 @@ internal sealed class AdminLease(CommitteeTracker committees) : IAsyncDisposable
 
     private async Task RenewAsync()
     {
-        using PeriodicTimer timer = new(RenewalPause);
+        using PeriodicTimer timer = new(RenewalPause, committees.Time);
         while (await timer.WaitForNextTickAsync(_disposed.Token).ConfigureAwait(false))
         {
             await TellAsync(_isGranted ? LeaseStep.Renew : LeaseStep.Request, _disposed.Token).ConfigureAwait(false);
@@ -81,9 +81,8 @@ internal sealed class AdminLease(CommitteeTracker committees) : IAsyncDisposable
     /// <summary>Ignores failures, because a lease that a witness does not hear of expires there.</summary>
     private async Task TellAsync(LeaseStep step, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         TimeSpan time = step == LeaseStep.Release ? RenewalPause : 3 * RenewalPause;
-        limit.CancelAfter(time);
+        using CancellationTokenSource limit = committees.Time.StartTimeout(time, cancellationToken);
         Task asking = AskAsync(step, step == LeaseStep.Release ? Grace : time, null, limit.Token);
         await asking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }

@@ -152,7 +152,7 @@ public sealed class ClientDirectory
         {
             UnknownNames = hasReadAll ? null : [],
             Signer = _client.Committees.Current.Session.Signer,
-            ClockMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
+            ClockMs = _client.Time.WallMs,
         };
     }
 

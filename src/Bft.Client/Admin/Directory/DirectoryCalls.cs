@@ -44,7 +44,7 @@ internal static class DirectoryCalls
                         return problem is null ? answer : answer with { Value = null, Problem = problem };
                     }
 
-                    await Task.Delay(Pause, enough).ConfigureAwait(false);
+                    await Task.Delay(Pause, committees.Time, enough).ConfigureAwait(false);
                 }
             },
             grace,

@@ -82,7 +82,7 @@ internal sealed class DirectoryFollower
     {
         lock (_gate)
         {
-            Announcer announcer = _announcers[witness] = _announcers.GetValueOrDefault(witness) ?? new Announcer();
+            Announcer announcer = _announcers[witness] = _announcers.GetValueOrDefault(witness) ?? new Announcer(_client.Time);
             announcer.Digest = digest == _client.Cluster.Directory.Digest ? null : digest;
             if (announcer.Digest is null || _disposed.IsCancellationRequested)
             {
@@ -92,7 +92,7 @@ internal sealed class DirectoryFollower
             if (_next is null && announcer.IsDue)
             {
                 _next = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-                _caughtUp = Task.WhenAny(_next.Task, Task.Delay(NameWaitMax, _disposed));
+                _caughtUp = Task.WhenAny(_next.Task, Task.Delay(NameWaitMax, _client.Time, _disposed));
             }
 
             (_following, _isFollowing) = (_isFollowing ? _following : Task.Run(FollowAsync, CancellationToken.None), true);
@@ -143,8 +143,7 @@ internal sealed class DirectoryFollower
     public async Task<bool> RefreshOwnAsync(CancellationToken cancellationToken, bool hasPublished = false)
     {
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed);
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(either.Token);
-        limit.CancelAfter(_client.Cluster.Directory.Organisations.Count > 1 ? OthersWaitMax : Timeout.InfiniteTimeSpan);
+        using CancellationTokenSource limit = _client.Time.StartTimeout(_client.Cluster.Directory.Organisations.Count > 1 ? OthersWaitMax : Timeout.InfiniteTimeSpan, either.Token);
         try
         {
             if (!_isBehind && OthersWaitMax > TimeSpan.Zero)
@@ -294,7 +293,7 @@ internal sealed class DirectoryFollower
     {
         while (TakeDue(out (Announcer Witness, Digest Shown)[] due, out TaskCompletionSource? waiting))
         {
-            await Task.Delay(_isBehind ? BehindPause : TimeSpan.Zero, _disposed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(_isBehind ? BehindPause : TimeSpan.Zero, _client.Time, _disposed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Digest before = _client.Cluster.Directory.Digest;
             Task reading = due.Length == 0 ? Task.CompletedTask : RefreshAsync(_disposed);
             await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -308,7 +307,7 @@ internal sealed class DirectoryFollower
             }
 
             waiting?.SetResult();
-            await (Volatile.Read(ref _next) is null ? Task.Delay(ReadingPause, _disposed) : Task.CompletedTask)
+            await (Volatile.Read(ref _next) is null ? Task.Delay(ReadingPause, _client.Time, _disposed) : Task.CompletedTask)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -331,7 +330,7 @@ internal sealed class DirectoryFollower
         }
     }
 
-    private sealed class Announcer
+    private sealed class Announcer(TimeProvider time)
     {
         private long _pauseMs;
         private long _notBefore;
@@ -339,13 +338,13 @@ internal sealed class DirectoryFollower
         /// <summary>What the witness has announced and the client has not reached, if anything.</summary>
         public Digest? Digest { get; set; }
 
-        public bool IsDue => Environment.TickCount64 >= _notBefore;
+        public bool IsDue => time.MonotonicMs >= _notBefore;
 
         /// <summary>A witness that lags or lies never matches, so its announcement is dropped after some tries.</summary>
         public void OnRead(Digest shown, bool wasUseful, bool hasFailed)
         {
             _pauseMs = wasUseful ? 0 : Math.Clamp(2 * _pauseMs, 250, hasFailed ? 2000 : PauseMaxMs);
-            _notBefore = Environment.TickCount64 + _pauseMs;
+            _notBefore = time.MonotonicMs + _pauseMs;
             Digest = Digest == shown && !hasFailed && _pauseMs >= 1000 ? null : Digest;
         }
     }

@@ -98,7 +98,7 @@ public sealed class TopicExport(BftClient client)
         public async Task<HeadRound?> TryGetHeadsAsync()
         {
             // Any busy topic needs a second round, so that one does not wait.
-            await Task.Delay(Math.Max(0, _rounds++ - 1) * PauseMs, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(Math.Max(0, _rounds++ - 1) * PauseMs), export._client.Time, cancellationToken).ConfigureAwait(false);
             try
             {
                 Failure = null;
@@ -113,7 +113,7 @@ public sealed class TopicExport(BftClient client)
 
         public async Task<Cursor> ReadAsync(SubscriptionOptions options, Action<DeliveredBatch> onBatch)
         {
-            await Task.Delay(_readings++ * PauseMs, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(_readings++ * PauseMs), export._client.Time, cancellationToken).ConfigureAwait(false);
             Subscription subscription = await export._client.SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
             await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
             {

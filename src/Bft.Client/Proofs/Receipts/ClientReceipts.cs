@@ -3,8 +3,7 @@ using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
-using Polly;
-using Polly.Retry;
+using Bft.Wire.Dialing;
 
 namespace Bft.Client;
 
@@ -12,15 +11,7 @@ namespace Bft.Client;
 public sealed class ClientReceipts
 {
     /// <summary>A batch that has just been certified needs a moment until the witnesses have stored its certificate.</summary>
-    private static readonly ResiliencePipeline UntilStored = new ResiliencePipelineBuilder()
-        .AddRetry(new RetryStrategyOptions
-        {
-            MaxRetryAttempts = 9,
-            BackoffType = DelayBackoffType.Exponential,
-            Delay = TimeSpan.FromMilliseconds(20),
-            ShouldHandle = new PredicateBuilder().Handle<TooFewAnswersException>(failure => !failure.IsRefusal),
-        })
-        .Build();
+    private static readonly Backoff UntilStored = new(FirstMs: 40, MaxMs: 5_120, RetriesMax: 9);
 
     private readonly BftClient _client;
 
@@ -51,8 +42,9 @@ public sealed class ClientReceipts
         }
 
         HeadCalls calls = new(_client.Committees);
-        (StreamHead[] heads, Committee committee) = await UntilStored.ExecuteAsync(
-            async token => await calls.GetTimestampAsync(batch, token).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+        Retry retry = new(UntilStored, _client.Time) { When = error => error is TooFewAnswersException { IsRefusal: false } };
+        (StreamHead[] heads, Committee committee) =
+            await retry.RunAsync(token => calls.GetTimestampAsync(batch, token), cancellationToken).ConfigureAwait(false);
         return receipt with { Timestamp = heads, Changes = committee.Chain };
     }
 

@@ -29,6 +29,8 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
     private ulong _purgedUpTo;
     private long _recent;
 
+    private TimeProvider Time => relay.Client.Time;
+
     private bool OwesRound => _unnamed.Count > 0;
 
     public async Task RunAsync(Cursor from, CancellationToken cancellationToken)
@@ -44,18 +46,18 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
                 if (!HasReached(round))
                 {
                     // Newer heads show what has been deleted since.
-                    await Task.Delay(hasRead ? 0 : SettleMs, cancellationToken).ConfigureAwait(false);
+                    await Task.Delay(TimeSpan.FromMilliseconds(hasRead ? 0 : SettleMs), Time, cancellationToken).ConfigureAwait(false);
                     round = await topic.GetRoundAsync(hasRead ? RoundMs : SettleMs).WaitAsync(cancellationToken).ConfigureAwait(false);
                 }
             }
             else
             {
-                await FollowUntilAsync(Task.Delay(RoundMs, cancellationToken), () => OwesRound).ConfigureAwait(false);
-                await FollowUntilAsync(Task.Delay(OwesRound ? SettleMs : 0, cancellationToken)).ConfigureAwait(false);
+                await FollowUntilAsync(Task.Delay(TimeSpan.FromMilliseconds(RoundMs), Time, cancellationToken), () => OwesRound).ConfigureAwait(false);
+                await FollowUntilAsync(Task.Delay(TimeSpan.FromMilliseconds(OwesRound ? SettleMs : 0), Time, cancellationToken)).ConfigureAwait(false);
                 Task<HeadRound> asking = topic.GetRoundAsync(OwesRound ? SettleMs : RoundMs / 2).WaitAsync(cancellationToken);
                 await FollowUntilAsync(asking).ConfigureAwait(false);
                 round = await asking.ConfigureAwait(false);
-                await FollowUntilAsync(Task.Delay(HasReached(round) ? 0 : SettleMs, cancellationToken)).ConfigureAwait(false);
+                await FollowUntilAsync(Task.Delay(TimeSpan.FromMilliseconds(HasReached(round) ? 0 : SettleMs), Time, cancellationToken)).ConfigureAwait(false);
             }
 
             await SendAsync(round).ConfigureAwait(false);
@@ -174,8 +176,7 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
 
     private async Task ReadTurnAsync(HeadRound round, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource turn = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        turn.CancelAfter(FirstBatchTimeout);
+        using CancellationTokenSource turn = Time.StartTimeout(FirstBatchTimeout, cancellationToken);
         try
         {
             await ReadAsync(round, turn).ConfigureAwait(false);

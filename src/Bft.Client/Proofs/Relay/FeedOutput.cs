@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
@@ -45,10 +44,10 @@ internal sealed class FeedOutput : IDisposable
     public async Task FlushAsync()
     {
         _buffer.Capacity = Math.Min(_buffer.Capacity, Math.Max(Length, PieceBytes));
-        long begun = Stopwatch.GetTimestamp();
+        long begun = _relay.Client.Time.GetTimestamp();
         for (int start = 0; start < Length; start += PieceBytes)
         {
-            if (Stopwatch.GetElapsedTime(begun) > PieceTimeout && _relay.Memory.HasWaiters)
+            if (_relay.Client.Time.GetElapsedTime(begun) > PieceTimeout && _relay.Memory.HasWaiters)
             {
                 throw new TimeoutException("The reader of a feed is slow, and others need its memory.");
             }
@@ -70,8 +69,7 @@ internal sealed class FeedOutput : IDisposable
 
     private async Task SendAsync(ReadOnlyMemory<byte> piece)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken);
-        limit.CancelAfter(PieceTimeout);
+        using CancellationTokenSource limit = _relay.Client.Time.StartTimeout(PieceTimeout, _cancellationToken);
         try
         {
             await _output.WriteAsync(piece, limit.Token).ConfigureAwait(false);

@@ -41,9 +41,9 @@ internal sealed class RelayedTopic : IAsyncDisposable
     {
         lock (_lock)
         {
-            if (_round is null || (_round.IsCompleted && Environment.TickCount64 - _askedAtMs >= ageMaxMs))
+            if (_round is null || (_round.IsCompleted && _relay.Client.Time.MonotonicMs - _askedAtMs >= ageMaxMs))
             {
-                _askedAtMs = Environment.TickCount64;
+                _askedAtMs = _relay.Client.Time.MonotonicMs;
                 _round = Task.Run(AskAsync);
             }
 
@@ -89,7 +89,7 @@ internal sealed class RelayedTopic : IAsyncDisposable
             await _relay.LiveTopics.WaitAsync(_over.Token).ConfigureAwait(false);
             await ReadAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _relay.LiveTopics.Release();
-            await Task.Delay(RetryPause, _over.Token).ConfigureAwait(false);
+            await Task.Delay(RetryPause, _relay.Client.Time, _over.Token).ConfigureAwait(false);
         }
     }
 

@@ -113,7 +113,7 @@ internal sealed class SubscribeSession(WitnessConnection connection, SessionOpen
                 }
 
                 // R6: credit before the next frame; what is not read waits at the witness.
-                await loop.Driver.Credit.WaitForRoomAsync(cancellationToken).ConfigureAwait(false);
+                await loop.Driver.Credit.WaitForRoomAsync(loop.Time, cancellationToken).ConfigureAwait(false);
             }
 
             // A correct witness that has to wait tells the last tips only.

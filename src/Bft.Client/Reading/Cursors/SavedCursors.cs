@@ -1,6 +1,7 @@
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Storage;
+using Bft.Wire.Dialing;
 using Bft.Wire.Frames;
 using Cursor = Bft.Protocol.Receiving.Cursor;
 using CursorPosition = Bft.Protocol.Receiving.CursorPosition;
@@ -19,7 +20,8 @@ public sealed record SavedCursor(Topic Topic, string Name, IReadOnlyList<string>
 public sealed class SavedCursors
 {
     private const string Journal = "run";
-    private const int ReadAttempts = 5;
+
+    private static readonly Backoff Copying = new(FirstMs: 20, MaxMs: 100, RetriesMax: 4);
 
     private readonly BftClient _client;
 
@@ -40,34 +42,10 @@ public sealed class SavedCursors
     public Cursor? Read(Topic topic, string name, IReadOnlyList<string>? subjects = null)
     {
         string journal = Path.Combine(FolderOf(topic, name, FilterOf(subjects)), Journal);
-        for (int attempt = 1; Directory.Exists(journal); attempt++)
-        {
-            // Opening a journal writes to it, so a copy is opened. A copy that overlaps a write is made again.
-            DirectoryInfo copy = Directory.CreateTempSubdirectory("bft-cursor-");
-            try
-            {
-                bool hasBegun = CursorFile.HasBegun(journal);
-                foreach (string file in Directory.GetFiles(journal))
-                {
-                    using FileStream from = new(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
-                    using FileStream to = File.Create(Path.Combine(copy.FullName, Path.GetFileName(file)));
-                    from.CopyTo(to);
-                }
 
-                using CursorStore store = CursorFile.OpenStore(copy.FullName, topic, hasBegun);
-                return store.IsNew ? null : store.Cursor;
-            }
-            catch (Exception error) when (attempt < ReadAttempts && error is IOException or JournalDamageException)
-            {
-                Thread.Sleep(10 * attempt);
-            }
-            finally
-            {
-                copy.Delete(recursive: true);
-            }
-        }
-
-        return null;
+        // A copy that overlaps a write is made again.
+        Retry retry = new(Copying, _client.Time) { When = error => error is IOException or JournalDamageException };
+        return retry.Run(() => Directory.Exists(journal) ? ReadCopy(journal, topic) : null);
     }
 
     /// <summary>Moves a cursor backwards or forwards, and creates it if it is missing.</summary>
@@ -212,6 +190,29 @@ public sealed class SavedCursors
         CursorFile cursor = CursorFile.Open(folder, name, topic);
         CursorLabel.WriteIfMissing(folder, topic, name, filter);
         return cursor;
+    }
+
+    /// <summary>Opening a journal writes to it, so a copy is opened.</summary>
+    private static Cursor? ReadCopy(string journal, Topic topic)
+    {
+        DirectoryInfo copy = Directory.CreateTempSubdirectory("bft-cursor-");
+        try
+        {
+            bool hasBegun = CursorFile.HasBegun(journal);
+            foreach (string file in Directory.GetFiles(journal))
+            {
+                using FileStream from = new(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+                using FileStream to = File.Create(Path.Combine(copy.FullName, Path.GetFileName(file)));
+                from.CopyTo(to);
+            }
+
+            using CursorStore store = CursorFile.OpenStore(copy.FullName, topic, hasBegun);
+            return store.IsNew ? null : store.Cursor;
+        }
+        finally
+        {
+            copy.Delete(recursive: true);
+        }
     }
 
     private static SubjectFilter? FilterOf(IReadOnlyList<string>? subjects) => subjects is null ? null : new SubjectFilter(subjects);

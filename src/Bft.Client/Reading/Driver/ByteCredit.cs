@@ -4,7 +4,7 @@ namespace Bft.Client;
 internal sealed class ByteCredit(long max)
 {
     /// <summary>The role may hold bodies that wait for frames not read yet (a link's target, R2): so its part holds reading back only for a while.</summary>
-    private const int HeldPatienceMs = 500;
+    private const int HeldTimeoutMs = 500;
 
     private readonly Lock _gate = new();
     private readonly Signal _room = new();
@@ -59,16 +59,17 @@ internal sealed class ByteCredit(long max)
     {
         lock (_gate)
         {
-            return _moving < max && (_moving + _held < max || heldForMs >= HeldPatienceMs);
+            return _moving < max && (_moving + _held < max || heldForMs >= HeldTimeoutMs);
         }
     }
 
     /// <summary>Waits until fewer than the most are counted.</summary>
-    public ValueTask WaitForRoomAsync(CancellationToken cancellationToken) => HasRoom(FullForMs()) ? ValueTask.CompletedTask : new ValueTask(WaitAsync(cancellationToken));
+    public ValueTask WaitForRoomAsync(TimeProvider time, CancellationToken cancellationToken) =>
+        HasRoom(FullForMs(time)) ? ValueTask.CompletedTask : new ValueTask(WaitUntilRoomAsync(time, cancellationToken));
 
-    private async Task WaitAsync(CancellationToken cancellationToken)
+    private async Task WaitUntilRoomAsync(TimeProvider time, CancellationToken cancellationToken)
     {
-        while (!HasRoom(FullForMs()))
+        while (!HasRoom(FullForMs(time)))
         {
             Task room;
             lock (_gate)
@@ -76,16 +77,16 @@ internal sealed class ByteCredit(long max)
                 room = _moving + _held < max ? Task.CompletedTask : _room.Next;
             }
 
-            await room.WaitAsync(TimeSpan.FromMilliseconds(HeldPatienceMs), cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await room.WaitAsync(TimeSpan.FromMilliseconds(HeldTimeoutMs), time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellationToken.ThrowIfCancellationRequested();
         }
     }
 
-    private long FullForMs()
+    private long FullForMs(TimeProvider time)
     {
         lock (_gate)
         {
-            long now = Environment.TickCount64;
+            long now = time.MonotonicMs;
             _fullSince = _moving + _held < max ? long.MaxValue : Math.Min(_fullSince, now);
             return Math.Max(0, now - _fullSince);
         }

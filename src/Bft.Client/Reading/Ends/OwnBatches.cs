@@ -5,7 +5,7 @@ namespace Bft.Client;
 
 /// <summary>Remembers what a client's publishers have just had certified, so that it reads its own writes. Thread-safe.</summary>
 /// <remarks>A publisher holds a certificate before any witness has stored it, and witnesses show only what they have stored.</remarks>
-internal sealed class OwnBatches(Func<long> clockMs)
+internal sealed class OwnBatches(TimeProvider time)
 {
     /// <summary>Witnesses that do not show a batch after this long are not merely a moment behind.</summary>
     private const long WaitMaxMs = 5000;
@@ -17,7 +17,7 @@ internal sealed class OwnBatches(Func<long> clockMs)
 
     public void OnCertified(Topic topic, Slot slot, ulong counter = 0)
     {
-        long nowMs = clockMs();
+        long nowMs = time.MonotonicMs;
         lock (_gate)
         {
             if (!_last.ContainsKey(slot.Stream))
@@ -44,7 +44,7 @@ internal sealed class OwnBatches(Func<long> clockMs)
 
         while (true)
         {
-            long askedMs = clockMs();
+            long askedMs = time.MonotonicMs;
             TopicEnd end = await search().ConfigureAwait(false);
             own = Array.FindAll(own, last => !(last.Counter <= purgedUpTo?.Invoke()));
             if (end.Stuck is not null || Array.TrueForAll(own, last => last.UntilMs <= askedMs || Covers(end.Positions, last.Slot)))
@@ -52,7 +52,7 @@ internal sealed class OwnBatches(Func<long> clockMs)
                 return end;
             }
 
-            await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(RetryDelay, time, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -8,13 +8,13 @@ namespace Bft.Client;
 /// <summary>What a topic keeps for one consumer, by the witnesses' count.</summary>
 public sealed class ConsumerHold
 {
-    internal ConsumerHold(string consumer, StreamFigures[] streams)
+    internal ConsumerHold(string consumer, StreamFigures[] streams, DateTimeOffset now)
     {
         StreamFigures[] held = Array.FindAll(streams, stream => stream.Start < stream.End);
         Consumer = consumer;
         Messages = held.Sum(stream => stream.Messages);
         Bytes = held.Sum(stream => stream.Bytes);
-        Oldest = held is [] ? null : ListingMerge.TimeOf(held.Max(stream => stream.FirstAge), DateTimeOffset.UtcNow);
+        Oldest = held is [] ? null : ListingMerge.TimeOf(held.Max(stream => stream.FirstAge), now);
     }
 
     /// <summary>A client's name, or <c>group/</c> and a group's name.</summary>
@@ -49,7 +49,7 @@ public static class ConsumerHolds
             StreamFigures[] copies = parked is { } own && client.Cluster.RulesOf(own).MayList(client.Identity)
                 ? await ListAsync(own, consumer).ConfigureAwait(false)
                 : [];
-            holds.Add(new ConsumerHold(consumer, await ListAsync(topic, consumer).ConfigureAwait(false))
+            holds.Add(new ConsumerHold(consumer, await ListAsync(topic, consumer).ConfigureAwait(false), client.Time.GetUtcNow())
             {
                 CopiedBytes = copies.Sum(stream => stream.Bytes),
             });

@@ -61,7 +61,7 @@ internal sealed class MemberList
             }
 
             // The witnesses have no time for a record that is newer than their count.
-            DateTimeOffset now = DateTimeOffset.UtcNow, heard = _stored.GetValueOrDefault(stream) ?? now;
+            DateTimeOffset now = client.Time.GetUtcNow(), heard = _stored.GetValueOrDefault(stream) ?? now;
             int jobs = claims.GetValueOrDefault(last.State.Run);
             GroupMemberState state = jobs == 0 ? GroupMemberState.Idle
                 : (now - heard).TotalMilliseconds > Membership.SilenceMs ? GroupMemberState.Silent

@@ -17,6 +17,7 @@ internal sealed class UnfinishedReader
     private readonly Dictionary<StreamId, Stack<JobRange>> _unread = []; // the first is on top; bound: the progress's ranges
     private readonly Dictionary<StreamId, Sequence> _ends = []; // bound: the topic's streams
     private readonly MessageFetcher _fetcher;
+    private readonly TimeProvider _time;
 
     /// <param name="client">Reads.</param>
     /// <param name="topic">The topic.</param>
@@ -24,6 +25,7 @@ internal sealed class UnfinishedReader
     /// <param name="progress">Has the finished ranges.</param>
     public UnfinishedReader(BftClient client, Topic topic, IReadOnlyList<StreamInfo> kept, TopicProgress progress)
     {
+        _time = client.Time;
         TopicStreams streams = new(client, topic);
         ILookup<StreamKey, JobRange> finished = progress.Finished.ToLookup(range => range.Stream);
         foreach (StreamInfo stream in kept)
@@ -77,7 +79,7 @@ internal sealed class UnfinishedReader
 
             if (bytes == before && floors.Count == 0)
             {
-                await Task.Delay(RetryDelay, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(RetryDelay, _time, cancellationToken).ConfigureAwait(false);
             }
         }
     }
