@@ -75,6 +75,7 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
             FirstServing = options.FirstServing,
             RequireQuorum = options.RequireQuorum,
             AllowGaps = true,
+            HasForeignStart = true,
         };
         return new Feed(this, await TopicReader.OpenAsync(client, start.Topic, own, cancellationToken).ConfigureAwait(false), isOfRecords);
     }
@@ -120,7 +121,7 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
         {
             host.ThrowIfEnded();
             DeliveryInOrder next;
-            while (!TryTake(out next))
+            while (!reader.Source.Deliveries.TryRead(out next))
             {
                 if (timeoutMs == 0 && !reader.Source.Deliveries.Completion.IsCompleted)
                 {
@@ -146,19 +147,5 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
         }
 
         public ValueTask DisposeAsync() => reader.DisposeAsync();
-
-        /// <summary>A start that lies beyond a stream's end is how the order's reader leaves that stream out.</summary>
-        private bool TryTake(out DeliveryInOrder next)
-        {
-            while (reader.Source.Deliveries.TryRead(out next))
-            {
-                if (next.BeyondEnd is null)
-                {
-                    return true;
-                }
-            }
-
-            return false;
-        }
     }
 }

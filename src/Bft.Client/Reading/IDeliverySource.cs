@@ -35,9 +35,7 @@ internal readonly record struct DeliveryInOrder(ReceivedBatch Covered, bool IsPo
 
     public QueuedGap? Gap { get; init; }
 
-    public PositionBeyondEnd? BeyondEnd { get; init; }
-
-    public bool IsBatch => Purge is null && Gap is null && BeyondEnd is null;
+    public bool IsBatch => Purge is null && Gap is null;
 
     /// <summary>The batch's place in a cursor.</summary>
     public Slot CursorSlot => Placement?.CursorSlot ?? Covered.Batch.Reference.Slot;

@@ -142,5 +142,8 @@ public sealed record SubscriptionOptions
         : SilenceMax < TimeSpan.FromMilliseconds(1200) || SilenceMax > TimeSpan.FromMinutes(1) ? "SilenceMax must be from 1.2 s to 1 minute."
         : Subjects is null ? null : SubjectFilter.WhyIllegal(Subjects);
 
+    /// <summary>The start is not what this client has read, so a position beyond a stream's end shows no loss.</summary>
+    internal bool HasForeignStart { get; init; }
+
     internal SubjectFilter? ToFilter() => Subjects is null ? null : new SubjectFilter(Subjects);
 }

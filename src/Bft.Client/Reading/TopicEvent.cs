@@ -22,9 +22,6 @@ public sealed class TopicEvent
     /// <summary>Whether the reader may have missed messages through the purge, and hears of it for the first time.</summary>
     internal bool IsNewPurge { get; init; }
 
-    /// <summary>R10: the witnesses lack batches that the reader has passed.</summary>
-    internal PositionBeyondEnd? BeyondEnd { get; init; }
-
     /// <summary>Tells an application of a gap or a purge, through the client's notices and the callbacks of its options.</summary>
     internal void Report(Action<ClientNotice> notify, SubscriptionOptions options)
     {
@@ -41,11 +38,6 @@ public sealed class TopicEvent
             {
                 notify(purge);
             }
-        }
-
-        if (BeyondEnd is { } position)
-        {
-            notify(position);
         }
     }
 }

@@ -21,10 +21,7 @@ public static class TopicFollower
         await foreach (TopicEvent next in client.ReadAsync(topic, options, cancellationToken).ConfigureAwait(false))
         {
             next.Report(notify, options);
-            if (next.BeyondEnd is null)
-            {
-                yield return next;
-            }
+            yield return next;
         }
     }
 

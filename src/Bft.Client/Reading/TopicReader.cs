@@ -128,9 +128,14 @@ internal sealed class TopicReader : IAsyncDisposable
                 continue;
             }
 
-            if (!next.IsBatch)
+            if (next.Purge is { } purge)
             {
-                return await TakeNewsAsync(next, cancellationToken).ConfigureAwait(false);
+                return await TakePurgeAsync(purge, cancellationToken).ConfigureAwait(false);
+            }
+
+            if (next.Gap is not null)
+            {
+                return new TopicEvent { Gaps = TakeGaps() };
             }
 
             _current = await TakeBatchAsync(next, cancellationToken).ConfigureAwait(false);
@@ -213,22 +218,6 @@ internal sealed class TopicReader : IAsyncDisposable
 
             return batch;
         }
-    }
-
-    private async Task<TopicEvent> TakeNewsAsync(DeliveryInOrder next, CancellationToken cancellationToken)
-    {
-        if (next.Purge is { } purge)
-        {
-            return await TakePurgeAsync(purge, cancellationToken).ConfigureAwait(false);
-        }
-
-        if (next.Gap is not null)
-        {
-            return new TopicEvent { Gaps = TakeGaps() };
-        }
-
-        Source.Deliveries.TryRead(out _);
-        return new TopicEvent { BeyondEnd = next.BeyondEnd };
     }
 
     /// <summary>Retention often deletes in many streams at once, and a reader may have to ask the witnesses about each event.</summary>

@@ -159,10 +159,6 @@ internal sealed class GroupTopic : IProgressStore
             {
                 OnPurged(sink, purge);
             }
-            else if (next.BeyondEnd is { } position)
-            {
-                _client.Notify(position);
-            }
             else if (next.IsKnownEndReached)
             {
                 sink.OnHistoryRead();

@@ -68,10 +68,6 @@ internal sealed class JobReader(
                 streams.OnPurged(purge);
                 _duplicates?.OnPurged(purge);
             }
-            else if (next.BeyondEnd is { } position)
-            {
-                bus.Client.Notify(position);
-            }
             else if (next.Batch is not { } batch)
             {
                 await FillGapsAsync([.. next.Gaps], reading, cancellationToken).ConfigureAwait(false);

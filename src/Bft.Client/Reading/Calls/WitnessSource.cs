@@ -16,12 +16,14 @@ internal sealed class WitnessSource : IDeliverySource, IDeliveryOutputs
 #pragma warning disable CA2213 // It has no timer, and a second disposal cancels it again.
     private readonly CancellationTokenSource _ending = new();
 #pragma warning restore CA2213
+    private readonly bool _hasForeignStart;
     private Task _running = Task.CompletedTask;
 
     public WitnessSource(CommitteeView view, CommitteeTracker? committees, ReadPlan plan, CursorStore? cursor, Action<ClientNotice> notify)
     {
         Start = cursor?.Cursor.Copy() ?? plan.Options.StartAt?.Copy() ?? new Cursor(plan.Topic);
         End = plan.Options.Until;
+        _hasForeignStart = plan.Options.HasForeignStart;
         UnconfirmedTips = plan.FoundEnd?.Unconfirmed ?? [];
         Loop = new ReaderLoop(
             view, plan.Topic, plan.Options, notify, setup => new ReceiverDriver(setup, cursor, this, plan.FoundEnd?.PurgedUpTo ?? 0))
@@ -117,7 +119,13 @@ internal sealed class WitnessSource : IDeliverySource, IDeliveryOutputs
         _deliveries.Writer.TryWrite(new DeliveryInOrder { Purge = purge });
     }
 
-    void IDeliveryOutputs.BeyondEnd(PositionBeyondEnd position) => _deliveries.Writer.TryWrite(new DeliveryInOrder { BeyondEnd = position });
+    void IDeliveryOutputs.BeyondEnd(PositionBeyondEnd position)
+    {
+        if (!_hasForeignStart)
+        {
+            Loop.Notify(position);
+        }
+    }
 
     private async Task AwaitStartAsync(CancellationToken cancellationToken)
     {
