@@ -1,10 +1,9 @@
+extern alias Simulator;
+
 using System.CommandLine;
 using System.Text.RegularExpressions;
 using Bft.Cli;
 using Bft.Style.Tests;
-
-extern alias Simulator;
-
 
 namespace Bft.Manual.Tests.Support;
 
