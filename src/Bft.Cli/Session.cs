@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
@@ -19,6 +18,11 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
 
     /// <summary>Sentences are left out; errors are not.</summary>
     public bool IsQuiet { get; } = parse.GetValue(Options.Quiet);
+
+    /// <summary>The clock of the command, and of all that it sets up.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    public DateTimeOffset Now => Time.GetUtcNow();
 
     public JsonLines Json => _json ??= new JsonLines(StandardOutput.Open());
 
@@ -40,11 +44,11 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
     public bool Has(Argument argument) => parse.GetResult(argument) is { Tokens.Count: > 0 };
 
     /// <summary>Writes an object with --json, and nothing otherwise.</summary>
-    public void Event(string kind, Action<Utf8JsonWriter> fields)
+    public void Event(JsonEvent line)
     {
         if (IsJson)
         {
-            Json.Write(kind, fields);
+            Json.Write(line);
         }
     }
 
@@ -121,11 +125,7 @@ internal sealed class Session(ParseResult parse, Interruption interruption)
         ProgressLine.Note($"bft{UsageProblem.PathOf(command)}: {text}");
         try
         {
-            Event("error", fields =>
-            {
-                fields.WriteNumber("code", (int)code);
-                fields.WriteString("message", message);
-            });
+            Event(new ErrorEvent((int)code, message));
         }
         catch (Exception error) when (error is ClosedOutputException or CommandException)
         {

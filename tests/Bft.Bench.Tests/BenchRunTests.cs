@@ -10,8 +10,8 @@ namespace Bft.Bench.Tests;
 /// <summary>Short runs against real witnesses: that they measure what they say, not how fast anything is.</summary>
 public sealed class BenchRunTests : IBenchOutput
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
-    private readonly CancellationTokenSource _deadline = new(Patience);
+    private static readonly TimeSpan TestTimeout = TimeSpan.FromMinutes(5);
+    private readonly CancellationTokenSource _deadline = new(TestTimeout);
     private readonly List<BenchCase> _cases = [];
 
     void IBenchOutput.Doing(string what, TimeSpan? time)

@@ -111,10 +111,10 @@ public sealed class WitnessWatchTests : IDisposable
         long looks = 0;
         watch.Transferred = () => new Moved(Interlocked.Increment(ref looks) * 10_000_000, 0);
 
-        await using Patience patience = new(watch, TimeSpan.FromMilliseconds(100), null, () => true, "nothing came", CancellationToken.None);
+        await using IdleTimeout idleTimeout = new(watch, TimeSpan.FromMilliseconds(100), null, () => true, "nothing came", CancellationToken.None);
 
-        await Deadline.UntilAsync(() => Volatile.Read(ref looks) > 10 || patience.Failure is not null, () => "The timeout never looked.");
-        Assert.Null(patience.Failure);
+        await Deadline.UntilAsync(() => Volatile.Read(ref looks) > 10 || idleTimeout.Failure is not null, () => "The timeout never looked.");
+        Assert.Null(idleTimeout.Failure);
     }
 
     private WitnessWatch WatchOfFour()

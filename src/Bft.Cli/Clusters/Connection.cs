@@ -82,7 +82,7 @@ internal sealed class Connection : IAsyncDisposable
         };
 
         // A folder has only the short name, and its key may belong to another organisation.
-        if (folder.FullNameOf(session, identity) is { } full && !connection.MayHold(known => known.NameOf(connection.Client.Identity) == full))
+        if (folder.FullNameOf(session, identity) is { } full && !connection.MayBeTrue(known => known.NameOf(connection.Client.Identity) == full))
         {
             string actual = connection.IdentityName;
             connection.DisposeAsync().AsTask().GetAwaiter().GetResult();
@@ -110,8 +110,8 @@ internal sealed class Connection : IAsyncDisposable
     /// <summary>Creates a bus whose notices go to standard error. Their totals follow when the connection is disposed.</summary>
     public MessageBus CreateBus(PublisherOptions? publishing = null)
     {
-        BusNoticeLimiter notices = _notices ??= new BusNoticeLimiter(notice => Session.Warn(notice.Description));
-        BusOptions options = new() { Publishing = publishing ?? PublisherOptions.Default, OnNotice = OnNotice };
+        BusNoticeLimiter notices = _notices ??= new BusNoticeLimiter(notice => Session.Warn(notice.Description), Watch.Time);
+        BusOptions options = new() { Publishing = publishing ?? PublisherOptions.Default, OnNotice = OnNotice, Time = Watch.Time };
         return Client.CreateBus(options with { SpoolBytesPerSenderMax = SpoolBytes ?? options.SpoolBytesPerSenderMax });
 
         void OnNotice(BusNotice notice)
@@ -135,7 +135,7 @@ internal sealed class Connection : IAsyncDisposable
         }
 
         Topic topic = new(name);
-        return MayHold(cluster => cluster.HasPolicyFor(topic)) ? topic
+        return MayBeTrue(cluster => cluster.HasPolicyFor(topic)) ? topic
             : Cluster.Directory.IsUsed ? throw new CommandException(
                 ExitCode.Invalid,
                 $"topic '{name}' matches no entry in the directory or in cluster.yaml (entries: {PatternList()}). "
@@ -149,7 +149,7 @@ internal sealed class Connection : IAsyncDisposable
     /// <summary>A topic that this identity may read.</summary>
     /// <exception cref="CommandException">It is not.</exception>
     public Topic ReadableTopic(string name) =>
-        Topic(name) is var topic && MayHold(cluster => cluster.MayRead(topic, Client.Identity))
+        Topic(name) is var topic && MayBeTrue(cluster => cluster.MayRead(topic, Client.Identity))
         ? topic
         : throw NotAllowed("read", topic, toRead: true);
 
@@ -159,7 +159,7 @@ internal sealed class Connection : IAsyncDisposable
     /// <summary>Adds the organisation to a name such as dead/mill or inbox/bob, if only that makes it readable.</summary>
     public string FullTopicName(string name)
     {
-        if (BuiltInTopics.Split(name) is null || MayHold(cluster => IsReadable(cluster, name)))
+        if (BuiltInTopics.Split(name) is null || MayBeTrue(cluster => IsReadable(cluster, name)))
         {
             return name;
         }
@@ -174,7 +174,7 @@ internal sealed class Connection : IAsyncDisposable
     /// <summary>A topic to which this identity may publish.</summary>
     /// <exception cref="CommandException">It is not.</exception>
     public Topic WritableTopic(string name) =>
-        Topic(name, toRead: false) is var topic && MayHold(cluster => cluster.MayPublish(topic, Client.Identity))
+        Topic(name, toRead: false) is var topic && MayBeTrue(cluster => cluster.MayPublish(topic, Client.Identity))
         ? topic
         : throw NotAllowed("publish to", topic, toRead: false);
 
@@ -184,7 +184,7 @@ internal sealed class Connection : IAsyncDisposable
     {
         bool MayRead(ClusterFile cluster) => $"group/{cluster.GroupNamed(name, Client.Identity)}" is var topic
             && Protocol.Model.Topic.WhyIllegal(topic) is null && cluster.MayRead(new Topic(topic), Client.Identity);
-        _ = MayHold(MayRead);
+        _ = MayBeTrue(MayRead);
         string full = Cluster.GroupNamed(name, Client.Identity);
         _ = Cluster.Directory.IsUsed && Protocol.Model.Topic.WhyIllegal($"group/{full}") is null
             ? default
@@ -196,7 +196,7 @@ internal sealed class Connection : IAsyncDisposable
     /// Returns false if a condition is not met, even with the latest directory. While too few witnesses answer it
     /// returns true, so that the command waits for them as usual. It blocks, and is for the start of a command.
     /// </summary>
-    public bool MayHold(Func<ClusterFile, bool> condition)
+    public bool MayBeTrue(Func<ClusterFile, bool> condition)
     {
         try
         {
@@ -209,7 +209,7 @@ internal sealed class Connection : IAsyncDisposable
     }
 
     /// <summary>Reads the directory if one of these keys has no name.</summary>
-    public void LearnNames(IEnumerable<PublicKey> keys) => MayHold(cluster => keys.All(key => cluster.NameOf(key) is not null));
+    public void LearnNames(IEnumerable<PublicKey> keys) => MayBeTrue(cluster => keys.All(key => cluster.NameOf(key) is not null));
 
     /// <summary>What the identity is called in cluster.yaml, for messages.</summary>
     public string IdentityName => Cluster.NameOf(Client.Identity) ?? $"key {Client.Identity} (not in cluster.yaml)";
@@ -243,7 +243,7 @@ internal sealed class Connection : IAsyncDisposable
         FailureCauses causes = new();
         return TelemetryExport.Start("bft", null, null, isScraped: false, HostOptions.CollectorOf(session), problem =>
         {
-            if (causes.IsNews(problem, Environment.TickCount64))
+            if (causes.IsNews(problem, session.Time.MonotonicMs))
             {
                 Session.Warn($"warning: telemetry: {problem}");
             }

@@ -8,7 +8,7 @@ namespace Bft.Cli.Clusters;
 /// <param name="Path">Made when there is something to keep.</param>
 internal sealed record EvidenceFolder(string Path)
 {
-    private static readonly Lock Gate = new(); // Several witnesses may report the same evidence at once.
+    private static readonly Lock Writing = new(); // Several witnesses may report the same evidence at once.
 
     /// <summary>Writes evidence to disk and returns the file's path.</summary>
     /// <exception cref="CommandException">It cannot be written. An earlier file of that name is unchanged.</exception>
@@ -16,7 +16,7 @@ internal sealed record EvidenceFolder(string Path)
     {
         string offender = evidence.Witness is { } witness ? string.Create(CultureInfo.InvariantCulture, $"witness-{witness.Value}") : $"publisher-{evidence.Offender.ToString()[..8]}";
         string path = System.IO.Path.Combine(Path, $"{offender}-{evidence.Slot.Stream.ToString()[..8]}-{evidence.Slot.Sequence}.evidence");
-        lock (Gate)
+        lock (Writing)
         {
             FileProblem.Explaining("write the evidence file", path, () => NewFiles.CreateDirectory(System.IO.Path.GetFullPath(Path)));
             ReplacedFile.WriteAll(path, "the evidence file", evidence.Evidence.Encode());

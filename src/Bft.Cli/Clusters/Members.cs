@@ -32,10 +32,10 @@ internal sealed class Members
         {
             string path = Directory.Exists(NonEmpty("--from", given)) ? Path.Combine(given, ClusterFolder.WitnessFileName) : given;
             WitnessEntry witness = EntryFile.LoadWitness(path, Witnesses.Count, out Organisation? organisation);
-            Claim("key", witness.Key.ToString(), path);
-            Claim("TLS pin", witness.Pin.ToString(), path);
-            Claim("address", witness.Address.Authority, path);
-            Claim("Unix socket", witness.Socket, path);
+            RequireUnique("key", witness.Key.ToString(), path);
+            RequireUnique("TLS pin", witness.Pin.ToString(), path);
+            RequireUnique("address", witness.Address.Authority, path);
+            RequireUnique("Unix socket", witness.Socket, path);
             Witnesses.Add(witness);
             if (organisation is not null)
             {
@@ -63,10 +63,10 @@ internal sealed class Members
         CommandException.ThrowIf(
             _sources.ContainsKey(("client name", name)),
             $"--client: the same name was given twice: '{name}'.");
-        Claim("client name", name, "--client");
+        RequireUnique("client name", name, "--client");
         if (parts is not [_, string digits])
         {
-            Claim("short name", DirectoryNames.ShortOf(name), "--client");
+            RequireUnique("short name", DirectoryNames.ShortOf(name), "--client");
             NewClients.Add(name);
             return;
         }
@@ -79,7 +79,7 @@ internal sealed class Members
         }
 
         ClientEntry client = new(name, new PublicKey(bytes));
-        Claim("key", client.Key.ToString(), $"--client {name}");
+        RequireUnique("key", client.Key.ToString(), $"--client {name}");
         KnownClients.Add(client);
     }
 
@@ -88,8 +88,8 @@ internal sealed class Members
     {
         foreach (ClientEntry client in EntryFile.LoadClients(NonEmpty("--client-from", path)))
         {
-            Claim("client name", client.Name, path);
-            Claim("key", client.Key.ToString(), path);
+            RequireUnique("client name", client.Name, path);
+            RequireUnique("key", client.Key.ToString(), path);
             KnownClients.Add(client);
         }
     }
@@ -99,7 +99,7 @@ internal sealed class Members
 
     private static CommandException Usage(string message) => new(ExitCode.Usage, PlainText.Escape(message));
 
-    private void Claim(string what, string? value, string source)
+    private void RequireUnique(string what, string? value, string source)
     {
         if (value is not null && !_sources.TryAdd((what, value), source))
         {

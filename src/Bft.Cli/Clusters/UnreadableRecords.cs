@@ -6,7 +6,7 @@ using Bft.ServiceDefaults;
 namespace Bft.Cli.Clusters;
 
 /// <summary>The witnesses that have lately said that they cannot read what they store. Thread-safe.</summary>
-internal sealed class UnreadableRecords
+internal sealed class UnreadableRecords(TimeProvider time)
 {
     /// <summary>A reader asks each witness again within this time, so an older report is of damage that was repaired.</summary>
     private const long LastingMs = 15_000;
@@ -17,7 +17,7 @@ internal sealed class UnreadableRecords
     /// <summary>Returns whether the user should be told of it.</summary>
     public bool Add(RecordUnreadable report)
     {
-        long nowMs = Environment.TickCount64;
+        long nowMs = time.MonotonicMs;
         _last[report.Witness] = (report, nowMs);
         return _causes.GetOrAdd(report.Witness, static _ => new FailureCauses()).IsNews(report.Reason, nowMs);
     }
@@ -38,5 +38,5 @@ internal sealed class UnreadableRecords
     }
 
     private IEnumerable<RecordUnreadable> Recent() =>
-        _last.Values.Where(last => Environment.TickCount64 - last.AtMs < LastingMs).Select(last => last.Report);
+        _last.Values.Where(last => time.MonotonicMs - last.AtMs < LastingMs).Select(last => last.Report);
 }

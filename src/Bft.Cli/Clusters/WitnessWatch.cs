@@ -14,11 +14,11 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
 {
     private readonly ConcurrentDictionary<int, bool> _answering = new();
     private readonly ConcurrentDictionary<int, string> _problems = new();
-    private readonly ConcurrentDictionary<int, ClockAhead> _holdingBack = new();
+    private readonly ConcurrentDictionary<int, ClockAhead> _clockAhead = new();
     private readonly ConcurrentDictionary<int, FailureCauses> _wrongPins = new();
     private readonly ConcurrentDictionary<int, FailureCauses> _outages = new(); // of the witnesses that were reported lost
     private readonly FailureCauses _withoutRoom = new();
-    private readonly UnreadableRecords _unreadable = new();
+    private readonly UnreadableRecords _unreadable = new(session.Time);
     private readonly Lock _connections = new(); // Several calls to one witness begin and end at the same moment.
     private volatile WitnessesNotAcknowledging? _notAcknowledging;
     private volatile OrderStalled? _stalledOrder;
@@ -35,6 +35,8 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     /// <summary>Some witness answered at some time.</summary>
     public bool WasReached => Volatile.Read(ref _everReached) != 0 || (_wasAnswered |= Answering > 0);
 
+    public TimeProvider Time => session.Time;
+
     public ClientDirectory? Directory { get; set; }
 
     public int Quorum => Cluster.Committee.Size.Quorum;
@@ -47,7 +49,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
 
     /// <summary>Sentences that say why witnesses which answer certify nothing, or null if that is not known.</summary>
     public string? KnownCause => RestoreWait ?? _notAcknowledging?.Reason
-        ?? (_holdingBack.Count >= Cluster.Committee.Size.OneCorrect
+        ?? (_clockAhead.Count >= Cluster.Committee.Size.OneCorrect
             ? "This machine's clock is more than a day ahead of the witnesses' clocks. Correct it."
             : null);
 
@@ -133,7 +135,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 break;
             case WitnessesNotAcknowledging stalled:
                 _notAcknowledging = stalled;
-                if (stalled.IsOutOfRoom && _withoutRoom.IsNews(stalled.Topic.Name, Environment.TickCount64))
+                if (stalled.IsOutOfRoom && _withoutRoom.IsNews(stalled.Topic.Name, session.Time.MonotonicMs))
                 {
                     Note(LogLevel.Warning, $"Publishing in '{stalled.Topic}' waits. {stalled.Reason}");
                 }
@@ -143,7 +145,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 Note(LogLevel.Warning, trouble.What);
                 break;
             case ClockAhead ahead:
-                _holdingBack[ahead.Witness.Value] = ahead;
+                _clockAhead[ahead.Witness.Value] = ahead;
                 break;
             case TopicPurged purge when Log is null: // The gateway logs purges as events of its own.
                 Warn(purge.Describe());
@@ -212,7 +214,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 + "Start the missing witnesses; `bft status` lists them."),
             _ when _notAcknowledging is { } stalled => new CommandException(ExitCode.UnderQuorum, $"{what}. {stalled.Reason}"),
             _ when _stalledOrder is { } order => new CommandException(ExitCode.UnderQuorum, $"the order is stalled. {order.Reason}"),
-            _ when _holdingBack.Count >= Cluster.Committee.Size.OneCorrect => new CommandException(
+            _ when _clockAhead.Count >= Cluster.Committee.Size.OneCorrect => new CommandException(
                 ExitCode.Timeout,
                 $"{what} for {time}: this publisher started with a clock more than a day ahead of the witnesses' clocks. "
                 + "Correct this machine's clock and publish again."),
@@ -220,8 +222,8 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         };
     }
 
-    private static bool IsNews(ConcurrentDictionary<int, FailureCauses> causes, int witness, string reason) =>
-        causes.GetOrAdd(witness, static _ => new FailureCauses()).IsNews(reason, Environment.TickCount64);
+    private bool IsNews(ConcurrentDictionary<int, FailureCauses> causes, int witness, string reason) =>
+        causes.GetOrAdd(witness, static _ => new FailureCauses()).IsNews(reason, session.Time.MonotonicMs);
 
     private bool IsAnswering(WitnessEntry witness) => _answering.ContainsKey(witness.Index.Value)
         || (Volatile.Read(ref _everReached) == 0 && !_problems.ContainsKey(witness.Index.Value)

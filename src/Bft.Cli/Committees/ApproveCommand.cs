@@ -26,7 +26,7 @@ internal static class ApproveCommand
         string key = WitnessKeyOptions.RequiredFileOf(session);
         Votes proposal = CommitteeFiles.LoadProposal(session.Get(File));
         DateTimeOffset expires = CommitteeFiles.LoadExpiry(session.Get(File))
-            ?? DateTimeOffset.FromUnixTimeSeconds(DateTimeOffset.UtcNow.AddMilliseconds(ApprovalTerms.DefaultLifetimeMs).ToUnixTimeSeconds());
+            ?? DateTimeOffset.FromUnixTimeSeconds(session.Now.AddMilliseconds(ApprovalTerms.DefaultLifetimeMs).ToUnixTimeSeconds());
         await using CommitteeAdmin admin = CommitteeConnection.Open(session);
         if (proposal.Change.Cluster != admin.Cluster.Committee.Cluster)
         {
@@ -77,11 +77,7 @@ internal static class ApproveCommand
         if (isInEffect)
         {
             session.Answer($"✓ The change {CommitteeStatus.IdOf(change)} is in effect, and epoch {change.Epoch.Value} has begun. It needs no more approvals.");
-            session.Event("inEffect", fields =>
-            {
-                fields.WriteString("change", CommitteeStatus.IdOf(change));
-                fields.WriteNumber("epoch", change.Epoch.Value);
-            });
+            session.Event(new InEffectEvent(CommitteeStatus.IdOf(change), change.Epoch.Value));
         }
 
         return isInEffect;
@@ -113,16 +109,7 @@ internal static class ApproveCommand
         }
 
         session.Say($"`{Screen.Program} committee status` shows the votes and the take-over.");
-        session.Event("approved", fields =>
-        {
-            fields.WriteString("change", CommitteeStatus.IdOf(proposal.Change));
-            fields.WriteNumber("witness", own.Value);
-            fields.WriteNumber("approvals", approvals);
-            fields.WriteNumber("quorum", quorum);
-            if (terms is not null)
-            {
-                fields.WriteString("expires", FateView.TimeOf(terms));
-            }
-        });
+        DateTimeOffset? expires = terms is null ? null : FateView.TimeOf(terms);
+        session.Event(new ChangeApprovedEvent(CommitteeStatus.IdOf(proposal.Change), own.Value, approvals, quorum, expires));
     }
 }

@@ -55,16 +55,14 @@ internal static class CancelCommand
         FateView view = new(survey, proposal);
         string id = CommitteeStatus.IdOf(proposal.Change);
         bool isTooLate = view.Fate == ProposalFate.Irrevocable || (view.Fate != ProposalFate.Dead && survey.BoundTo(proposal.Change).Contains(own));
-        session.Event("cancelled", fields =>
-        {
-            fields.WriteString("change", id);
-            fields.WriteNumber("attempt", proposal.Attempt);
-            fields.WriteNumber("witness", own.Value);
-            fields.WriteString("fate", view.JsonName);
-            fields.WriteNumber("refusals", survey.Refusing(proposal).Count);
-            fields.WriteNumber("quorum", survey.Committee.Size.Quorum);
-            fields.WriteBoolean("keepNewWitnesses", view.NotRefusing.Count > 0);
-        });
+        session.Event(new CancelledEvent(
+            Change: id,
+            Attempt: proposal.Attempt,
+            Witness: own.Value,
+            Fate: view.JsonName,
+            Refusals: survey.Refusing(proposal).Count,
+            Quorum: survey.Committee.Size.Quorum,
+            KeepNewWitnesses: view.NotRefusing.Count > 0));
         CommandException.ThrowIf(isTooLate, $"a confirmation cannot be withdrawn. {view.Verdict}", ExitCode.Invalid);
         session.Answer($"✓ Witness {own} has cancelled attempt {proposal.Attempt} of the change {id}.");
         session.Answer(view.Verdict);

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
@@ -33,26 +32,15 @@ internal sealed class ChangeView(ClusterFile cluster, Votes proposal, DateTimeOf
         }
 
         session.Answer($"The proposal expires at {FateView.TextOf(expires)}.");
-        session.Event("proposal", fields => Write(fields, size, file));
-    }
-
-    private void Write(Utf8JsonWriter fields, CommitteeSize size, string? file)
-    {
-        fields.WriteString("change", CommitteeStatus.IdOf(Change));
-        fields.WriteNumber("epoch", Change.Epoch.Value);
-        fields.WriteNumber("attempt", proposal.Attempt);
-        fields.WriteNumber("quorum", size.Quorum);
-        fields.WriteString("expires", expires);
-        fields.WriteString("file", file);
-        fields.WriteObjects("witnesses", Rows(), row =>
-        {
-            (CommitteeMember member, string what) = row;
-            fields.WriteNumber("witness", member.Index.Value);
-            fields.WriteString("change", what);
-            fields.WriteString("key", member.Key.ToString());
-            fields.WriteString("address", member.Address);
-            fields.WriteString("pin", member.Pin.ToString());
-        });
+        session.Event(new ProposalEvent(
+            Change: CommitteeStatus.IdOf(Change),
+            Epoch: Change.Epoch.Value,
+            Attempt: proposal.Attempt,
+            Quorum: size.Quorum,
+            Expires: expires,
+            File: file,
+            Witnesses: Rows().Select(row => new ProposedWitnessJson(
+                row.Member.Index.Value, row.What, row.Member.Key.ToString(), row.Member.Address, row.Member.Pin.ToString()))));
     }
 
     private IEnumerable<(CommitteeMember Member, string What)> Rows() => Change.Members.Select(member => (Member: member, WhatHappensTo(member)))

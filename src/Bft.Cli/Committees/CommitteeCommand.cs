@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Diagnostics;
 using System.Text;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
@@ -84,14 +83,14 @@ internal static class CommitteeCommand
     private static async Task StatusAsync(Session session)
     {
         await using CommitteeAdmin admin = CommitteeConnection.Open(session);
-        long begun = Stopwatch.GetTimestamp();
+        long begun = session.Time.GetTimestamp();
         CommitteeStatus state = await admin.GetStatusAsync(session.Interrupted);
         await using (new ProgressLine(session, () =>
             $"Epoch {state.Committee.Epoch.Value}: {state.Survey.TakenOver} of {state.Committee.Size.Count} members have taken over …"))
         {
-            while (!state.Survey.IsSettled && Stopwatch.GetElapsedTime(begun) < session.Get(Wait))
+            while (!state.Survey.IsSettled && session.Time.GetElapsedTime(begun) < session.Get(Wait))
             {
-                await Task.Delay(Poll, session.Interrupted);
+                await Task.Delay(Poll, session.Time, session.Interrupted);
                 state = await admin.GetStatusAsync(session.Interrupted);
             }
         }
@@ -123,10 +122,6 @@ internal static class CommitteeCommand
             session.Say($"Put it next to every copy of cluster.yaml, as {ClusterFile.ChainFileName}. It contains no secrets.");
         }
 
-        session.Event("chain", fields =>
-        {
-            fields.WriteNumber("epoch", newest.Epoch.Value);
-            fields.WriteString("file", newest.Previous is null ? null : path);
-        });
+        session.Event(new ChainEvent(newest.Epoch.Value, newest.Previous is null ? null : path));
     }
 }

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
@@ -19,7 +18,10 @@ internal sealed class CommitteeStatusView(CommitteeStatus state)
         foreach (CommitteeAnswer answer in state.Answers)
         {
             table.Add(answer.Witness.Index.ToString(), RoleOf(answer), answer.Witness.Address.Authority, ProgressOf(answer));
-            session.Event("witness", fields => Write(fields, answer));
+            if (session.IsJson)
+            {
+                session.Event(EventOf(answer));
+            }
         }
 
         table.Show(session, "");
@@ -29,14 +31,8 @@ internal sealed class CommitteeStatusView(CommitteeStatus state)
             session.Answer($"  {silent.DescribeProblem()}");
         }
 
-        session.Event("committee", fields =>
-        {
-            fields.WriteNumber("epoch", Committee.Epoch.Value);
-            fields.WriteNumber("witnesses", Committee.Size.Count);
-            fields.WriteNumber("quorum", Committee.Size.Quorum);
-            fields.WriteNumber("takenOver", state.Survey.TakenOver);
-            fields.WriteBoolean("settled", state.Survey.IsSettled);
-        });
+        session.Event(new CommitteeEvent(
+            Committee.Epoch.Value, Committee.Size.Count, Committee.Size.Quorum, state.Survey.TakenOver, state.Survey.IsSettled));
     }
 
     private void ShowVotes(Session session)
@@ -76,14 +72,8 @@ internal sealed class CommitteeStatusView(CommitteeStatus state)
         string kind = votes.Kind == VoteKind.Approval ? "approved" : "confirmed";
         session.Answer($"Change {CommitteeStatus.IdOf(votes.Change)}, attempt {votes.Attempt}: {kind} by witness "
             + $"{string.Join(", ", votes.Signatures.Select(vote => vote.Witness))} ({Committee.Size.Quorum} are needed).");
-        session.Event("votes", fields =>
-        {
-            fields.WriteString("change", CommitteeStatus.IdOf(votes.Change));
-            fields.WriteNumber("attempt", votes.Attempt);
-            fields.WriteString("kind", kind);
-            fields.WriteNumbers("witnesses", votes.Signatures.Select(vote => vote.Witness.Value));
-            fields.WriteString("fate", fate.JsonName);
-        });
+        IEnumerable<int> voters = votes.Signatures.Select(vote => vote.Witness.Value);
+        session.Event(new VotesEvent(CommitteeStatus.IdOf(votes.Change), votes.Attempt, kind, voters, fate.JsonName));
     }
 
     private bool IsLeaver(CommitteeAnswer answer) => state.Cluster.StandingOf(answer.Witness.Index) == WitnessStanding.Leaver;
@@ -111,36 +101,21 @@ internal sealed class CommitteeStatusView(CommitteeStatus state)
         _ => Committee.Previous is null ? "ready" : "has taken over",
     };
 
-    private void Write(Utf8JsonWriter fields, CommitteeAnswer answer)
-    {
-        fields.WriteNumber("witness", answer.Witness.Index.Value);
-        fields.WriteString("role", RoleOf(answer));
-        fields.WriteString("address", answer.Witness.Address.Authority);
-        fields.WriteString("key", answer.Witness.Key.ToString());
-        fields.WriteBoolean("reachable", answer.Report is not null);
-        fields.WriteString("progress", ProgressOf(answer));
-        if (answer.Report is { } report)
-        {
-            fields.WriteNumber("epoch", report.Epoch.Value);
-            fields.WriteNumber("takenOverEpoch", report.TakenOver.Value);
-            fields.WriteNumber("pendingStreams", report.PendingStreams);
-            fields.WriteNumber("storedBatches", report.StoredBatches);
-        }
-        else
-        {
-            fields.WriteString("problem", answer.Problem);
-        }
+    private CommitteeWitnessEvent EventOf(CommitteeAnswer answer) => new(
+        Witness: answer.Witness.Index.Value,
+        Role: RoleOf(answer),
+        Address: answer.Witness.Address.Authority,
+        Key: answer.Witness.Key.ToString(),
+        Reachable: answer.Report is not null,
+        Progress: ProgressOf(answer),
+        Answer: answer.Report is { } report
+            ? new TakeOverJson(report.Epoch.Value, report.TakenOver.Value, report.PendingStreams, report.StoredBatches)
+            : new NoReportJson(answer.Problem),
+        Approval: OpenApprovalOf(answer.Witness.Index),
+        Leaver: IsLeaver(answer) ? new LeaverJson(state.Survey.MaySwitchOff(answer.Witness.Index)) : null);
 
-        if (state.Survey.VoterOf(answer.Witness.Index) is { Terms: { } terms } voter && voter.ApprovedAttempt > voter.EndedAttempt)
-        {
-            fields.WriteString("approvalExpires", FateView.TimeOf(terms));
-            fields.WriteBoolean("urgent", terms.IsUrgent);
-            fields.WriteNumbers("waitsFor", FateView.MembersOf(voter.Unready).Select(member => member.Value));
-        }
-
-        if (IsLeaver(answer))
-        {
-            fields.WriteBoolean("maySwitchOff", state.Survey.MaySwitchOff(answer.Witness.Index));
-        }
-    }
+    private OpenApprovalJson? OpenApprovalOf(WitnessIndex witness) =>
+        state.Survey.VoterOf(witness) is { Terms: { } terms } voter && voter.ApprovedAttempt > voter.EndedAttempt
+            ? new(FateView.TimeOf(terms), terms.IsUrgent, FateView.MembersOf(voter.Unready).Select(member => member.Value))
+            : null;
 }

@@ -58,7 +58,7 @@ internal static class ProposeCommand
         CommitteeStatus state = await admin.GetStatusAsync(session.Interrupted);
         state.RequireQuorum();
         Votes proposal = ProposalOf(session, state);
-        DateTimeOffset expires = DateTimeOffset.FromUnixTimeSeconds((DateTimeOffset.UtcNow + lifetime).ToUnixTimeSeconds());
+        DateTimeOffset expires = DateTimeOffset.FromUnixTimeSeconds((session.Now + lifetime).ToUnixTimeSeconds());
         ReplacedFile.WriteAll(path, "the proposal", Encoding.ASCII.GetBytes(CommitteeFiles.ProposalText(proposal, expires)));
         new ChangeView(state.Cluster, proposal, expires).Show(session, path);
         ShowFollowers(session, state.Cluster, proposal.Change);
@@ -99,7 +99,7 @@ internal static class ProposeCommand
                 "followers:",
                 .. entries.TrimEnd().Split('\n'),
             ]));
-            session.Event("followers", fields => fields.WriteString("yaml", entries));
+            session.Event(new FollowersEvent(entries));
         }
     }
 }

@@ -125,13 +125,7 @@ internal static class RestoreCommand
             Session.Warn("warning: the chain had this restore already. If any witness has run since, declare another with a new file.");
         }
 
-        session.Event("restore", fields =>
-        {
-            fields.WriteNumber("epoch", epoch);
-            fields.WriteNumbers("witnesses", declaration.Signers.Select(witness => witness.Value));
-            fields.WriteNumber("quorum", quorum);
-            fields.WriteBoolean("declared", chain is not null);
-            fields.WriteString("chain", chain);
-        });
+        IEnumerable<int> signers = declaration.Signers.Select(witness => witness.Value);
+        session.Event(new RestoreEvent(epoch, signers, quorum, Declared: chain is not null, chain));
     }
 }

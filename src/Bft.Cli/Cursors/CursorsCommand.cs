@@ -89,8 +89,8 @@ internal static class CursorsCommand
         TextTable table = new("Topic", "Cursor", "Subjects", ">Last used");
         foreach (SavedCursor cursor in connection.Client.Cursors.List())
         {
-            table.Add(cursor.Topic.Name, cursor.Name, string.Join(' ', cursor.Subjects ?? []), $"{Amounts.Age(cursor.LastUsed)} ago");
-            WriteJson(session, "cursor", cursor);
+            table.Add(cursor.Topic.Name, cursor.Name, string.Join(' ', cursor.Subjects ?? []), $"{Amounts.Age(cursor.LastUsed, session.Now)} ago");
+            session.Event(CursorEvent.Of("cursor", cursor));
         }
 
         table.Show(session, "This identity has no cursors here. `bft subscribe --cursor NAME` creates one.");
@@ -111,7 +111,7 @@ internal static class CursorsCommand
         await using MessageBus bus = connection.Client.CreateBus();
         await bus.ResetCursorAsync(topic, await StartOptions.WithPositionsAsync(session, connection, topic, to), session.Interrupted);
         session.Say($"✓ The cursor '{name}' of topic '{topic}' is reset.");
-        WriteJson(session, "reset", new SavedCursor(topic, name, to.Subjects, DateTimeOffset.UtcNow));
+        session.Event(CursorEvent.Of("reset", new SavedCursor(topic, name, to.Subjects, session.Now)));
     }
 
     private static async Task AcceptGapsAsync(Session session)
@@ -133,7 +133,7 @@ internal static class CursorsCommand
         }
 
         SayAccepted(session, topic, $"cursor '{name}'", await connection.Client.Cursors.AcceptGapsAsync(topic, name, subjects, session.Interrupted));
-        WriteJson(session, "gapsAccepted", new SavedCursor(topic, name, subjects, DateTimeOffset.UtcNow));
+        session.Event(CursorEvent.Of("gapsAccepted", new SavedCursor(topic, name, subjects, session.Now)));
     }
 
     private static async Task AcceptWorkerGapsAsync(Session session, Connection connection, Topic topic)
@@ -149,11 +149,7 @@ internal static class CursorsCommand
             "the witnesses did not answer", "The gaps may have been accepted.")
             ?? throw new CommandException(ExitCode.Usage, $"no {kind} '{name}' has worked on topic '{topic}'.");
         SayAccepted(session, topic, $"{kind} '{name}'", gaps);
-        session.Event("gapsAccepted", fields =>
-        {
-            fields.WriteString("topic", topic.Name);
-            fields.WriteString(kind, name);
-        });
+        session.Event(new WorkerGapsAcceptedEvent(ReaderJson.Of(topic, kind, name)));
     }
 
     private static void SayAccepted(Session session, Topic topic, string reader, IReadOnlyList<SlotsSkipped> gaps)
@@ -174,19 +170,11 @@ internal static class CursorsCommand
         // A cursor can be deleted after its topic has lost its policy.
         Topic topic = Topic.WhyIllegal(session.Get(TopicName)) is { } reason ? throw new CommandException(ExitCode.Usage, reason)
             : new(connection.FullTopicName(session.Get(TopicName)));
-        SavedCursor cursor = new(topic, session.Get(Name), SubjectsOf(session, connection, topic, session.Get(Name)), DateTimeOffset.UtcNow);
+        SavedCursor cursor = new(topic, session.Get(Name), SubjectsOf(session, connection, topic, session.Get(Name)), session.Now);
         await using MessageBus bus = connection.Client.CreateBus();
         session.Say(bus.DeleteCursor(topic, cursor.Name, cursor.Subjects)
             ? $"✓ The cursor '{cursor.Name}' of topic '{topic}' is deleted."
             : throw Missing(topic, cursor.Name));
-        WriteJson(session, "deleted", cursor);
+        session.Event(CursorEvent.Of("deleted", cursor));
     }
-
-    private static void WriteJson(Session session, string kind, SavedCursor cursor) => session.Event(kind, fields =>
-    {
-        fields.WriteString("topic", cursor.Topic.Name);
-        fields.WriteString("cursor", cursor.Name);
-        fields.WriteStrings("subjects", cursor.Subjects ?? []);
-        fields.WriteString("lastUsed", cursor.LastUsed.UtcDateTime);
-    });
 }

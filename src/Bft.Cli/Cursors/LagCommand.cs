@@ -136,7 +136,7 @@ internal static class LagCommand
             table.Add(
                 connection.Cluster.LabelOf(stream.Publisher), stream.Stream.ToString()[..8],
                 stream.Start.ToString(), stream.End.ToString(), Amounts.Number(stream.Messages, stream.IsEstimate),
-                stream.Oldest is { } oldest ? $"{Amounts.Age(oldest)} ago" : "");
+                stream.Oldest is { } oldest ? $"{Amounts.Age(oldest, session.Now)} ago" : "");
         }
 
         table.Show(session, $"Topic '{topic}' has no messages.");
@@ -147,21 +147,16 @@ internal static class LagCommand
 
         string who = reader.Name is null ? "This identity has no cursor here. A new reader would be" : $"The {reader.Kind} '{reader.Name}' is";
         session.Answer($"{who} {(isEstimate ? "about " : "")}{Counted.Messages(messages)} behind, by the witnesses' count.");
-        session.Event("lag", fields =>
-        {
-            fields.WriteString("topic", topic.Name);
-            fields.WriteString(reader.Kind, reader.Name);
-            fields.WriteNumber("messages", messages);
-            fields.WriteBoolean("estimated", isEstimate);
-            fields.WriteObjects("streams", sorted, stream =>
-            {
-                fields.WriteString("stream", stream.Stream.ToString());
-                fields.WriteString("publisher", stream.Publisher.ToString());
-                fields.WriteNumber("next", stream.Start.Value);
-                fields.WriteNumber("end", stream.End.Value);
-                fields.WriteNumber("messages", stream.Messages);
-                fields.WriteString("oldest", stream.Oldest?.UtcDateTime.ToString("O"));
-            });
-        });
+        session.Event(new LagEvent(
+            Reader: ReaderJson.Of(topic, reader.Kind, reader.Name),
+            Messages: messages,
+            Estimated: isEstimate,
+            Streams: sorted.Select(stream => new StreamLagJson(
+                Stream: stream.Stream.ToString(),
+                Publisher: stream.Publisher.ToString(),
+                Next: stream.Start.Value,
+                End: stream.End.Value,
+                Messages: stream.Messages,
+                Oldest: stream.Oldest?.UtcDateTime.ToString("O")))));
     }
 }

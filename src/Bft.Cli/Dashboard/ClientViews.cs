@@ -1,4 +1,4 @@
-using System.Text.Json.Nodes;
+using Bft.Cli.Dashboard.Answers;
 using Bft.Cli.Directories;
 using Bft.Client;
 using Bft.Configuration;
@@ -11,7 +11,7 @@ internal static class ClientViews
 {
     private const int RowsMax = 100;
 
-    public static async Task<JsonObject> OneAsync(BftClient client, string name, CancellationToken cancellationToken)
+    public static async Task<Answer> OneAsync(BftClient client, TimeProvider time, string name, CancellationToken cancellationToken)
     {
         ClusterFile cluster = await DirectoryViews.PresentAsync(client, cancellationToken);
 
@@ -20,29 +20,27 @@ internal static class ClientViews
             ?? cluster.AllClients.FirstOrDefault(one => PlainText.Escape(one.Name) == name || one.Key.ToString() == name);
         if (found is null)
         {
-            return new JsonObject { ["missing"] = $"The cluster has no client named “{PlainText.Escape(name)}”." };
+            return new MissingAnswer($"The cluster has no client named “{PlainText.Escape(name)}”.");
         }
 
-        JsonObject[] rights = [.. RightsOf(cluster, found).Take(RowsMax + 1)];
+        RightRow[] rights = [.. RightsOf(cluster, found).Take(RowsMax + 1)];
         TopicPage running = await client.GetTopicsAsync(BuiltInTopics.Progress, null, BftClient.TopicsPerPageMax, cancellationToken);
         string[] groups = [.. GroupsOf(cluster, found, running).Take(RowsMax + 1)];
-        return new JsonObject
-        {
-            ["name"] = found.Name,
-            ["key"] = found.Key.ToString(),
-            ["adminOf"] = cluster.Directory.ManagedBy(found.Key)?.Name,
-            ["weight"] = found.Weight,
-            ["rates"] = EntryFields.RatesOf(found),
-            ["source"] = EntryFields.SourceOf(cluster, found),
-            ["rights"] = rights.Take(RowsMax).ToJson(),
-            ["hasMoreRights"] = rights.Length > RowsMax,
-            ["groups"] = groups.Take(RowsMax).ToJson(),
-            ["hasMoreGroups"] = groups.Length > RowsMax,
-            ["mailbox"] = await MailboxAsync(client, BuiltInTopics.Inbox + found.Name, cancellationToken),
-        };
+        return new ClientAnswer(
+            Name: found.Name,
+            Key: found.Key.ToString(),
+            AdminOf: cluster.Directory.ManagedBy(found.Key)?.Name,
+            Weight: found.Weight,
+            Rates: EntryFields.RatesOf(found),
+            Source: EntryFields.SourceOf(cluster, found),
+            Rights: rights.Take(RowsMax),
+            HasMoreRights: rights.Length > RowsMax,
+            Groups: groups.Take(RowsMax),
+            HasMoreGroups: groups.Length > RowsMax,
+            Mailbox: await MailboxAsync(client, time, BuiltInTopics.Inbox + found.Name, cancellationToken));
     }
 
-    private static IEnumerable<JsonObject> RightsOf(ClusterFile cluster, ClientEntry client)
+    private static IEnumerable<RightRow> RightsOf(ClusterFile cluster, ClientEntry client)
     {
         foreach ((DirectoryTopic entry, PolicySource source) in EntryFields.TopicsOf(cluster))
         {
@@ -52,13 +50,7 @@ internal static class ClientViews
             bool mayRead = policy?.Readers.Contains(client.Key) == true;
             if (mayPublish || mayRead)
             {
-                yield return new JsonObject
-                {
-                    ["name"] = entry.Name,
-                    ["mayPublish"] = mayPublish,
-                    ["mayRead"] = mayRead,
-                    ["source"] = EntryFields.NameOf(source),
-                };
+                yield return new RightRow(entry.Name, mayPublish, mayRead, EntryFields.NameOf(source));
             }
         }
     }
@@ -73,7 +65,8 @@ internal static class ClientViews
             .Where(topic => cluster.PolicyFor(new Topic(topic)) is { Pattern: not "*" } policy && policy.Publishers.Contains(client.Key))
             .Select(topic => topic[BuiltInTopics.Progress.Length..]);
 
-    private static async Task<JsonObject?> MailboxAsync(BftClient client, string name, CancellationToken cancellationToken)
+    private static async Task<MailboxRow?> MailboxAsync(
+        BftClient client, TimeProvider time, string name, CancellationToken cancellationToken)
     {
         if (Topic.WhyIllegal(name) is not null || !client.Cluster.HasPolicyFor(new Topic(name)))
         {
@@ -82,13 +75,11 @@ internal static class ClientViews
 
         Topic topic = new(name);
         TopicInfo? figures = await TopicListing.FindAsync(client, topic, cancellationToken);
-        return new JsonObject
-        {
-            ["topic"] = name,
-            ["mayList"] = client.Cluster.RulesOf(topic).MayList(client.Identity),
-            ["messages"] = figures?.Messages ?? 0,
-            ["bytes"] = figures?.Bytes ?? 0,
-            ["ageSeconds"] = (DateTimeOffset.UtcNow - figures?.LastActivity)?.TotalSeconds,
-        };
+        return new MailboxRow(
+            Topic: name,
+            MayList: client.Cluster.RulesOf(topic).MayList(client.Identity),
+            Messages: figures?.Messages ?? 0,
+            Bytes: figures?.Bytes ?? 0,
+            AgeSeconds: (time.GetUtcNow() - figures?.LastActivity)?.TotalSeconds);
     }
 }

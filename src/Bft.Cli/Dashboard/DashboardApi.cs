@@ -1,6 +1,6 @@
 using System.Globalization;
-using System.Text.Json.Nodes;
 using Bft.Cli.Clusters;
+using Bft.Cli.Dashboard.Answers;
 using Bft.Client;
 using Bft.Protocol.Model;
 using Microsoft.AspNetCore.Http;
@@ -8,30 +8,32 @@ using Microsoft.AspNetCore.Http;
 namespace Bft.Cli.Dashboard;
 
 /// <summary>The routes that the dashboard's page calls. They are not a stable interface.</summary>
-internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
+internal sealed class DashboardApi(BftClient client, TimeProvider time) : IAsyncDisposable
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
 
-    private readonly StatusHistory _status = new(client);
-    private readonly TopicViews _topics = new(client);
-    private readonly GroupViews _groups = new(client);
+    private readonly StatusHistory _status = new(client, time);
+    private readonly TopicViews _topics = new(client, time);
+    private readonly GroupViews _groups = new(client, time);
     private readonly ProofViews _proofs = new(client);
     private readonly DirectoryViews _directory = new(client);
-    private readonly MessageSearch _search = new(client);
+    private readonly MessageSearch _search = new(client, time);
 
     public async Task AnswerAsync(HttpContext http)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
-        object answer;
+        Download answer;
         try
         {
-            Task<object> answering = RouteAsync(http.Request, limit.Token);
-            if (!await new BusyLine(Limit, client.Cluster.Committee).WaitAsync(answering, () => Moved.By(client), TimeProvider.System))
+            Task<Answer> answering = RouteAsync(http.Request, limit.Token);
+            if (!await new BusyLine(Limit, client.Cluster.Committee).WaitAsync(answering, () => Moved.By(client), time))
             {
                 await limit.CancelAsync();
             }
 
-            answer = await answering;
+            // An answer's lists are computed while it is written, so that can fail too.
+            Answer found = await answering;
+            answer = found as Download ?? new Download(Name: null, AnswerJson.Serialize(found));
         }
         catch (Exception error) when (!http.RequestAborted.IsCancellationRequested)
         {
@@ -46,19 +48,20 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
                 ObjectDisposedException => (StatusCodes.Status503ServiceUnavailable, "The dashboard has just reloaded its settings. Try again."),
                 _ => (StatusCodes.Status502BadGateway, Failures.Of(error).Message),
             };
-            answer = new JsonObject { ["error"] = message };
+            answer = new Download(Name: null, AnswerJson.Serialize(new ErrorAnswer(message)));
         }
 
-        if (answer is Download download)
+        if (answer.Name is null)
+        {
+            http.Response.ContentType = "application/json; charset=utf-8";
+        }
+        else
         {
             http.Response.ContentType = "application/octet-stream";
-            http.Response.Headers.ContentDisposition = $"attachment; filename={download.Name}";
-            await http.Response.Body.WriteAsync(download.Bytes, http.RequestAborted);
-            return;
+            http.Response.Headers.ContentDisposition = $"attachment; filename={answer.Name}";
         }
 
-        http.Response.ContentType = "application/json; charset=utf-8";
-        await http.Response.WriteAsync(((JsonObject)answer).ToJsonString(), http.RequestAborted);
+        await http.Response.Body.WriteAsync(answer.Bytes, http.RequestAborted);
     }
 
     public ValueTask DisposeAsync() => _status.DisposeAsync();
@@ -80,7 +83,7 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
             ? count
             : throw new BadHttpRequestException($"The count must be from 1 to {TopicViews.MessagesMax}.");
 
-    private async Task<object> RouteAsync(HttpRequest request, CancellationToken cancellationToken) => (request.Method, request.Path.Value) switch
+    private async Task<Answer> RouteAsync(HttpRequest request, CancellationToken cancellationToken) => (request.Method, request.Path.Value) switch
     {
         ("GET", "/api/status") => await _status.NowAsync(cancellationToken),
         ("GET", "/api/topics") => await _topics.PageAsync(
@@ -88,14 +91,14 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
         ("GET", "/api/topic") => await _topics.OneAsync(TextIn(request, "topic"), _groups, cancellationToken),
         ("GET", "/api/search") => await _search.StepAsync(
             TopicIn(request), TextIn(request, "text"), TextIn(request, "next"), cancellationToken),
-        ("GET", "/api/client") => await ClientViews.OneAsync(client, TextIn(request, "client"), cancellationToken),
+        ("GET", "/api/client") => await ClientViews.OneAsync(client, time, TextIn(request, "client"), cancellationToken),
         ("GET", "/api/group") => await _groups.OneAsync(TextIn(request, "group"), cancellationToken),
         ("GET", "/api/queue") => await QueueViews.OneAsync(
-            client, TextIn(request, "gateway"), TextIn(request, "vhost"), TextIn(request, "queue"), cancellationToken),
+            client, time, TextIn(request, "gateway"), TextIn(request, "vhost"), TextIn(request, "queue"), cancellationToken),
         ("GET", "/api/directory") => await _directory.PageAsync(request.Query["filter"].ToString(), cancellationToken),
         ("GET", "/api/groups") => await _groups.PageAsync(cancellationToken),
         ("GET", "/api/dead") => await _groups.DeadLettersAsync(request.Query["group"].ToString(), cancellationToken),
-        ("GET", "/api/queues") => await QueueViews.PageAsync(client, cancellationToken),
+        ("GET", "/api/queues") => await QueueViews.PageAsync(client, time, cancellationToken),
         ("GET", "/api/messages") => await _topics.MessagesAsync(TopicIn(request), CountIn(request), cancellationToken),
         ("GET", "/api/receipt") => await _topics.ReceiptAsync(
             TopicIn(request), PositionIn(request), request.Query.ContainsKey("neighbours"), cancellationToken),
@@ -105,5 +108,5 @@ internal sealed class DashboardApi(BftClient client) : IAsyncDisposable
     };
 }
 
-/// <summary>An answer that the browser saves as a file. Its name has no text from users.</summary>
-internal sealed record Download(string Name, byte[] Bytes);
+/// <summary>An answer as bytes. With a name, which has no text from users, the browser saves it as a file.</summary>
+internal sealed record Download(string? Name, byte[] Bytes) : Answer;

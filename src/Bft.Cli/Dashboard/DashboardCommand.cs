@@ -47,9 +47,9 @@ internal static class DashboardCommand
     public static async Task AnnounceAndWaitAsync(Session session, DashboardServer server)
     {
         session.Answer($"The dashboard is at {server.Address}");
-        session.Event("dashboard", fields => fields.WriteString("url", server.Address.ToString()));
+        session.Event(new DashboardEvent(server.Address.ToString()));
         session.Note("Press Ctrl-C to stop.");
-        await Task.Delay(Timeout.Infinite, session.Interrupted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await session.Time.PauseAsync(Timeout.InfiniteTimeSpan, session.Interrupted);
     }
 
     private static async Task RunAsync(Session session)
@@ -62,9 +62,9 @@ internal static class DashboardCommand
         try
         {
             await using DashboardServer server =
-                await DashboardServer.StartAsync(connection.Client, port, session.Get(AnyLocalUser));
+                await DashboardServer.StartAsync(connection.Client, session.Time, port, session.Get(AnyLocalUser));
             Task waiting = AnnounceAndWaitAsync(session, server);
-            while (!await waiting.EndsWithinAsync(WatchInterval))
+            while (!await waiting.EndsWithinAsync(WatchInterval, session.Time))
             {
                 // Both are asked each time, so that files that change together cause one reload.
                 if ((cluster.HasChanged() | connection.KeyWatch!.HasChanged()) && TryOpenAgain(session, files) is { } next)

@@ -19,23 +19,26 @@ internal sealed class DashboardServer : IAsyncDisposable
         + "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
     private readonly WebApplication _server;
+    private readonly TimeProvider _time;
     private readonly bool _allowsAnyLocalUser;
     private DashboardApi _api;
 
-    private DashboardServer(WebApplication server, DashboardApi api, bool allowsAnyLocalUser)
+    private DashboardServer(WebApplication server, BftClient client, TimeProvider time, bool allowsAnyLocalUser)
     {
         _server = server;
-        _api = api;
+        _time = time;
+        _api = new DashboardApi(client, time);
         _allowsAnyLocalUser = allowsAnyLocalUser;
     }
 
     public Uri Address => new(_server.Urls.First());
 
     /// <param name="client">Reads and verifies.</param>
+    /// <param name="time">Gives the ages and rates, and ends slow requests.</param>
     /// <param name="port">Null for the default port, or any other if that is taken.</param>
     /// <param name="allowsAnyLocalUser">Whether users other than root and this process's may read.</param>
     /// <exception cref="CommandException">The port cannot be used.</exception>
-    public static async Task<DashboardServer> StartAsync(BftClient client, int? port, bool allowsAnyLocalUser = false)
+    public static async Task<DashboardServer> StartAsync(BftClient client, TimeProvider time, int? port, bool allowsAnyLocalUser = false)
     {
         WebApplicationBuilder builder = WebHosts.CreateBuilder();
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
@@ -45,7 +48,7 @@ internal sealed class DashboardServer : IAsyncDisposable
             kestrel.Limits.MaxRequestBodySize = Receipt.LengthMax;
             kestrel.Listen(IPAddress.Loopback, port ?? DefaultPort);
         });
-        DashboardServer dashboard = new(builder.Build(), new DashboardApi(client), allowsAnyLocalUser);
+        DashboardServer dashboard = new(builder.Build(), client, time, allowsAnyLocalUser);
         dashboard._server.Run(dashboard.AnswerAsync);
         try
         {
@@ -56,13 +59,13 @@ internal sealed class DashboardServer : IAsyncDisposable
         {
             await dashboard.DisposeAsync();
             return port is null
-                ? await StartAsync(client, 0, allowsAnyLocalUser)
+                ? await StartAsync(client, time, 0, allowsAnyLocalUser)
                 : throw new CommandException(ExitCode.Machine, $"cannot listen on 127.0.0.1:{port}: {error.GetBaseException().Message}. Choose another --port.");
         }
     }
 
     /// <summary>Answers further requests with another client. The caller may then dispose the previous one.</summary>
-    public ValueTask UseAsync(BftClient client) => Interlocked.Exchange(ref _api, new DashboardApi(client)).DisposeAsync();
+    public ValueTask UseAsync(BftClient client) => Interlocked.Exchange(ref _api, new DashboardApi(client, _time)).DisposeAsync();
 
     public async ValueTask DisposeAsync()
     {

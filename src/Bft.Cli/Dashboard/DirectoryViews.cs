@@ -1,5 +1,5 @@
 using System.Globalization;
-using System.Text.Json.Nodes;
+using Bft.Cli.Dashboard.Answers;
 using Bft.Cli.Directories;
 using Bft.Cli.Output;
 using Bft.Client;
@@ -20,11 +20,7 @@ internal sealed class DirectoryViews(BftClient client)
     public static async Task<ClusterFile> PresentAsync(BftClient client, CancellationToken cancellationToken) =>
         client.Cluster.Directory.IsUsed ? await client.Directory.RefreshAsync(cancellationToken) : client.Cluster;
 
-    /// <summary>Returns an entry with its exact names, from which the page makes links.</summary>
-    public static JsonObject ViewOf(DirectoryTopic entry) =>
-        new() { ["name"] = entry.Name, ["publish"] = entry.Publishers.ToJson(), ["read"] = entry.Readers.ToJson() };
-
-    public async Task<JsonObject> PageAsync(string filter, CancellationToken cancellationToken)
+    public async Task<DirectoryPageAnswer> PageAsync(string filter, CancellationToken cancellationToken)
     {
         ClusterFile cluster = await PresentAsync(client, cancellationToken);
         (DirectoryTopic Entry, PolicySource Source)[] entries =
@@ -32,20 +28,18 @@ internal sealed class DirectoryViews(BftClient client)
             .. EntryFields.TopicsOf(cluster).Concat(GroupsOf(cluster)).Where(one => IsWanted(RowOf(one))).Take(RowsMax + 1),
         ];
         IReadOnlyList<DirectoryEvent> events = await HistoryAsync(cluster.Directory, cancellationToken);
-        return new JsonObject
-        {
-            ["clients"] = Page(cluster.AllClients.Select(one => (string[])
+        return new DirectoryPageAnswer(
+            Clients: Page(cluster.AllClients.Select(one => (string[])
                 [one.Name, one.Key.ToString()[..16], Amounts.Number(one.Weight), EntryFields.RatesOf(one),
                     EntryFields.SourceOf(cluster, one)])),
-            ["rights"] = Page(entries.Select(RowOf)),
-            ["entries"] = entries.Take(RowsMax).Select(one => ViewOf(one.Entry)).ToJson(),
-            ["history"] = Page(events.Reverse().Select(one => (string[])
+            Rights: Page(entries.Select(RowOf)),
+            Entries: entries.Take(RowsMax).Select(one => EntryRow.Of(one.Entry)),
+            History: Page(events.Reverse().Select(one => (string[])
             [
                 one.Time?.ToString("O", CultureInfo.InvariantCulture) ?? "",
                 cluster.NameOf(one.Signer) ?? one.Signer.ToString()[..16],
                 one.Entry?.Describe() ?? "", one.Problem ?? "",
-            ])),
-        };
+            ])));
 
         bool IsWanted(string[] row) => row.Any(cell => cell.Contains(filter, StringComparison.OrdinalIgnoreCase));
 
@@ -55,14 +49,10 @@ internal sealed class DirectoryViews(BftClient client)
             EntryFields.RetentionOf(one.Entry, cluster, new Topic(one.Entry.Name)), EntryFields.NameOf(one.Source),
         ];
 
-        JsonObject Page(IEnumerable<string[]> rows)
+        TablePage Page(IEnumerable<string[]> rows)
         {
             string[][] found = [.. rows.Where(IsWanted).Take(RowsMax + 1)];
-            return new JsonObject
-            {
-                ["rows"] = found.Take(RowsMax).Select(row => row.Select(PlainText.Escape).ToJson()).ToJson(),
-                ["hasMore"] = found.Length > RowsMax,
-            };
+            return new TablePage(found.Take(RowsMax).Select(row => row.Select(PlainText.Escape)), HasMore: found.Length > RowsMax);
         }
     }
 

@@ -1,5 +1,4 @@
-using System.Diagnostics;
-using System.Text.Json.Nodes;
+using Bft.Cli.Dashboard.Answers;
 using Bft.Cli.Groups;
 using Bft.Client;
 using Bft.Configuration;
@@ -12,28 +11,28 @@ namespace Bft.Cli.Dashboard;
 internal sealed record GroupReading(string Name, GroupStatus? Status, string? Problem);
 
 /// <summary>The dashboard's consumer groups, with their members and dead letters.</summary>
-internal sealed class GroupViews(BftClient client)
+internal sealed class GroupViews(BftClient client, TimeProvider time)
 {
     private const string Prefix = "group/";
 
     /// <summary>Each group costs calls to the witnesses, so the page shows at most this many.</summary>
     private const int GroupsMax = 16;
 
-    private const int LettersMax = 100;
+    private const int DeadLettersMax = 100;
 
     private static readonly GroupAdminOptions Brief = new() { ReadBytesMax = 4 << 20 };
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1), Limit = TimeSpan.FromSeconds(25);
 
-    private readonly Lock _gate = new();
+    private readonly Lock _lock = new();
     private Task<(GroupReading[] Groups, bool HasMore)>? _last;
     private long _staleAt;
 
     /// <summary>All parts of the page, and all its tabs, share a reading. A slow one is kept for longer.</summary>
     public Task<(GroupReading[] Groups, bool HasMore)> ReadAsync(CancellationToken cancellationToken)
     {
-        lock (_gate)
+        lock (_lock)
         {
-            if (_last is null || (_last.IsCompleted && Stopwatch.GetTimestamp() > Volatile.Read(ref _staleAt)))
+            if (_last is null || (_last.IsCompleted && time.GetTimestamp() > Volatile.Read(ref _staleAt)))
             {
                 _last = Task.Run(ReadAllAsync, CancellationToken.None);
             }
@@ -42,24 +41,20 @@ internal sealed class GroupViews(BftClient client)
         }
     }
 
-    public async Task<JsonObject> PageAsync(CancellationToken cancellationToken)
+    public async Task<GroupsAnswer> PageAsync(CancellationToken cancellationToken)
     {
         (GroupReading[] groups, bool hasMore) = await ReadAsync(cancellationToken);
-        return new JsonObject
-        {
-            ["hasMore"] = hasMore,
-            ["groups"] = groups.Select(ViewOf).ToJson(),
-        };
+        return new GroupsAnswer(hasMore, groups.Select(ViewOf));
     }
 
     /// <summary>Reads one group by itself, because the shared reading has only the first groups.</summary>
-    public async Task<JsonObject> OneAsync(string name, CancellationToken cancellationToken)
+    public async Task<Answer> OneAsync(string name, CancellationToken cancellationToken)
     {
         ClusterFile cluster = await DirectoryViews.PresentAsync(client, cancellationToken);
         string group = cluster.GroupNamed(name, client.Identity);
         if (await EntryAsync(cluster, group, cancellationToken) is not { } entry)
         {
-            return new JsonObject { ["missing"] = $"There is no consumer group named “{PlainText.Escape(name)}”." };
+            return new MissingAnswer($"There is no consumer group named “{PlainText.Escape(name)}”.");
         }
 
         GroupReading reading = new(group, null, "This identity may not read the group's progress.");
@@ -69,62 +64,48 @@ internal sealed class GroupViews(BftClient client)
             reading = new(group, await new GroupAdmin(bus, group, Brief).GetStatusAsync(null, cancellationToken), null);
         }
 
-        JsonObject view = ViewOf(reading);
-        view["allowed"] = entry.Publishers.ToJson();
-        return view;
+        return ViewOf(reading) with { Allowed = entry.Publishers };
     }
 
-    public async Task<JsonObject> DeadLettersAsync(string group, CancellationToken cancellationToken)
+    public async Task<DeadLettersAnswer> DeadLettersAsync(string group, CancellationToken cancellationToken)
     {
         await using MessageBus bus = client.CreateBus();
         DeadLetterList list = await new GroupAdmin(bus, group).ListDeadLettersAsync(null, cancellationToken);
-        return new JsonObject
-        {
-            ["count"] = list.Letters.Count,
-            ["letters"] = list.Letters.Take(LettersMax).Select(letter => new JsonObject
-            {
-                ["id"] = letter.Id,
-                ["topic"] = PlainText.Escape(letter.Topic.Name),
-                ["exactTopic"] = letter.Topic.Name,
-                ["client"] = letter.SenderName,
-                ["sender"] = PlainText.Escape(DeadLetterView.SenderOf(letter)),
-                ["deliveries"] = letter.Deliveries,
-                ["job"] = DeadLetterView.PreviewOf(letter),
-                ["reason"] = PlainText.Escape(DeadLetterView.ReasonOf(letter)),
-            }).ToJson(),
-        };
+        return new DeadLettersAnswer(list.Letters.Count, list.Letters.Take(DeadLettersMax).Select(letter => new DeadLetterRow(
+            Id: letter.Id,
+            Topic: PlainText.Escape(letter.Topic.Name),
+            ExactTopic: letter.Topic.Name,
+            Client: letter.SenderName,
+            Sender: PlainText.Escape(DeadLetterView.SenderOf(letter)),
+            Deliveries: letter.Deliveries,
+            Job: DeadLetterView.PreviewOf(letter),
+            Reason: PlainText.Escape(DeadLetterView.ReasonOf(letter)))));
     }
 
-    private static JsonObject ViewOf(GroupReading group) => new()
-    {
-        ["name"] = group.Name,
-        ["shown"] = PlainText.Escape(group.Name),
-        ["problem"] = group.Problem,
-        ["mayLackTopics"] = group.Status?.MayLackTopics == true,
-        ["topics"] = (group.Status?.Topics ?? []).Select(ViewOf).ToJson(),
-    };
+    private GroupAnswer ViewOf(GroupReading group) => new(
+        Name: group.Name,
+        Shown: PlainText.Escape(group.Name),
+        Problem: group.Problem,
+        MayLackTopics: group.Status?.MayLackTopics == true,
+        Topics: (group.Status?.Topics ?? []).Select(ViewOf));
 
-    private static JsonObject ViewOf(GroupTopicStatus topic) => new()
-    {
-        ["exactName"] = topic.Topic.Name,
-        ["name"] = PlainText.Escape(topic.Topic.Name),
-        ["isProgressLost"] = topic.IsProgressLost,
-        ["isExact"] = topic.IsExact,
-        ["open"] = topic.Open,
-        ["running"] = topic.Running,
-        ["delayed"] = topic.Delayed,
-        ["deadLetters"] = topic.DeadLetters,
-        ["oldestSeconds"] = (DateTimeOffset.UtcNow - topic.Oldest)?.TotalSeconds,
-        ["members"] = topic.Members.Select(member => new JsonObject
-        {
-            ["name"] = PlainText.Escape(GroupShowCommand.NameOf(member)),
-            ["client"] = member.Name,
-            ["state"] = GroupShowCommand.StateOf(member),
-            ["jobs"] = member.Jobs,
-            ["partitions"] = member.Partitions,
-            ["ageSeconds"] = (DateTimeOffset.UtcNow - member.LastHeard).TotalSeconds,
-        }).ToJson(),
-    };
+    private GroupTopicRow ViewOf(GroupTopicStatus topic) => new(
+        ExactName: topic.Topic.Name,
+        Name: PlainText.Escape(topic.Topic.Name),
+        IsProgressLost: topic.IsProgressLost,
+        IsExact: topic.IsExact,
+        Open: topic.Open,
+        Running: topic.Running,
+        Delayed: topic.Delayed,
+        DeadLetters: topic.DeadLetters,
+        OldestSeconds: (time.GetUtcNow() - topic.Oldest)?.TotalSeconds,
+        Members: topic.Members.Select(member => new MemberRow(
+            Name: PlainText.Escape(GroupShowCommand.NameOf(member)),
+            Client: member.Name,
+            State: GroupShowCommand.StateOf(member),
+            Jobs: member.Jobs,
+            Partitions: member.Partitions,
+            AgeSeconds: (time.GetUtcNow() - member.LastHeard).TotalSeconds)));
 
     /// <summary>Returns the entry of a group that has been declared or has run, and otherwise null.</summary>
     private async Task<DirectoryTopic?> EntryAsync(ClusterFile cluster, string group, CancellationToken cancellationToken)
@@ -146,8 +127,8 @@ internal sealed class GroupViews(BftClient client)
 
     private async Task<(GroupReading[], bool)> ReadAllAsync()
     {
-        long begun = Stopwatch.GetTimestamp();
-        using CancellationTokenSource limit = new(Limit);
+        long begun = time.GetTimestamp();
+        using CancellationTokenSource limit = time.StartTimeout(Limit);
         await using MessageBus bus = client.CreateBus();
         TopicPage page = await client.GetTopicsAsync(Prefix, null, GroupsMax, limit.Token);
         List<GroupReading> groups = [];
@@ -166,8 +147,8 @@ internal sealed class GroupViews(BftClient client)
             }
         }
 
-        long now = Stopwatch.GetTimestamp();
-        Volatile.Write(ref _staleAt, now + (long)(Pause.TotalSeconds * Stopwatch.Frequency) + (2 * (now - begun)));
+        long now = time.GetTimestamp();
+        Volatile.Write(ref _staleAt, now + (long)(Pause.TotalSeconds * time.TimestampFrequency) + (2 * (now - begun)));
         return ([.. groups], page.Next is not null);
     }
 }

@@ -1,4 +1,4 @@
-using System.Text.Json.Nodes;
+using Bft.Cli.Dashboard.Answers;
 using Bft.Client;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -12,7 +12,7 @@ namespace Bft.Cli.Dashboard;
 /// therefore keeps the ranges that it has not read, and takes from them only the batches that were delivered. A topic
 /// can have too many streams for an address, so those ranges stay here, and the page gets a token for them.
 /// </remarks>
-internal sealed class MessageSearch(BftClient client)
+internal sealed class MessageSearch(BftClient client, TimeProvider time)
 {
     public const int TextLengthMax = 255;
 
@@ -27,7 +27,7 @@ internal sealed class MessageSearch(BftClient client)
     /// <param name="text">What to find. Case is ignored.</param>
     /// <param name="token">The <c>next</c> of the step before, or nothing to begin at the topic's end.</param>
     /// <param name="cancellationToken">Ends the work.</param>
-    public async Task<JsonObject> StepAsync(Topic topic, string text, string token, CancellationToken cancellationToken)
+    public async Task<SearchAnswer> StepAsync(Topic topic, string text, string token, CancellationToken cancellationToken)
     {
         if (text.Length is 0 or > TextLengthMax)
         {
@@ -49,17 +49,19 @@ internal sealed class MessageSearch(BftClient client)
             ? range.Without(done.From, done.To)
             : [range])];
 
-        JsonObject answer = await MessageView.ListAsync(
+        MessagesAnswer found = await MessageView.ListAsync(
             client, topic, [.. step.Shown.Select(one => (new Slot(one.Position.Stream, one.Position.Sequence), one.View))], cancellationToken);
-        answer["searched"] = step.Messages;
-        answer["matches"] = step.Matches;
-        answer["opaque"] = step.Opaque;
 
         // Batches differ too much in size for an estimate from the ranges, but each of them has a message.
         long messagesLeft = Math.Max(unread.Length, (before?.Messages ?? figures?.Messages ?? 0) - step.Messages);
-        answer["unread"] = unread.Length == 0 ? 0 : messagesLeft;
-        answer["next"] = unread.Length == 0 ? null : Pause(topic, text, unread, messagesLeft);
-        return answer;
+        return new SearchAnswer(
+            Messages: found.Messages,
+            Stored: found.Stored,
+            Searched: step.Messages,
+            Matches: step.Matches,
+            Opaque: step.Opaque,
+            Unread: unread.Length == 0 ? 0 : messagesLeft,
+            Next: unread.Length == 0 ? null : Pause(topic, text, unread, messagesLeft));
     }
 
     /// <summary>Returns the unread ranges without what retention or a purge has deleted, which would never be delivered.</summary>
@@ -96,7 +98,7 @@ internal sealed class MessageSearch(BftClient client)
             end.Set(part.Stream, new CursorPosition(new Sequence(part.To)));
         }
 
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using CancellationTokenSource limit = time.StartTimeout(Timeout.InfiniteTimeSpan, cancellationToken);
         await using Subscription subscription = await client.SubscribeAsync(
             head.Topic, new SubscriptionOptions { StartAt = start, Until = end, KnownEnd = head, AllowGaps = true }, cancellationToken);
         try

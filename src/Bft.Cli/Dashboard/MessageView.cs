@@ -1,4 +1,4 @@
-using System.Text.Json.Nodes;
+using Bft.Cli.Dashboard.Answers;
 using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Configuration;
@@ -15,54 +15,46 @@ internal static class MessageView
     private const int PreviewBytes = 2048;
 
     /// <summary>Describes a message whose receipt the page offers, which must say what else that receipt reveals.</summary>
-    public static JsonObject Of(in Delivery delivery, ClusterFile cluster)
-    {
-        JsonObject view = Of(ShownMessage.Of(delivery), delivery.Batch.Certificate, cluster);
-        view["neighbours"] = delivery.Batch.NeighboursOf(delivery.Position).Count;
-        return view;
-    }
+    public static MessageRow Of(in Delivery delivery, ClusterFile cluster) =>
+        Of(ShownMessage.Of(delivery), delivery.Batch.Certificate, cluster) with
+        {
+            Neighbours = delivery.Batch.NeighboursOf(delivery.Position).Count,
+        };
 
-    public static JsonObject Of(in ShownMessage shown, VerifiedCertificate certificate, ClusterFile cluster)
+    public static MessageRow Of(in ShownMessage shown, VerifiedCertificate certificate, ClusterFile cluster)
     {
         Message message = shown.Message;
         _ = Envelope.Read(message, out Envelope envelope);
-        return new JsonObject
-        {
-            ["topic"] = shown.Header.Topic.Name,
-            ["position"] = new MessagePosition(shown.Stream, shown.Sequence, shown.Position).ToString(),
-            ["publisher"] = cluster.NameOf(shown.Publisher) ?? shown.Publisher.ToString(),
-            ["publisherKey"] = shown.Publisher.ToString(),
-            ["subject"] = PlainText.Escape(message.Subject),
-            ["key"] = TextOf(message.Key.Span),
-            ["id"] = envelope.Id is { } id ? PlainText.Escape(id) : null,
-            ["headers"] = (message.Headers ?? [])
-                .Select(header => $"{PlainText.Escape(header.Name)}: {TextOf(header.Value.Span)}").ToJson(),
-            ["sent"] = envelope.Time,
-            ["bytes"] = message.Payload.Length,
-            ["payload"] = shown.Error != DecodeError.None ? "" : TextOf(message.Payload.Span),
-            ["note"] = shown.Error != DecodeError.None ? $"malformed ({shown.Error})"
+
+        // The lists are copied, so that a row does not keep its whole batch in memory.
+        return new MessageRow(
+            Topic: shown.Header.Topic.Name,
+            Position: new MessagePosition(shown.Stream, shown.Sequence, shown.Position).ToString(),
+            Publisher: cluster.NameOf(shown.Publisher) ?? shown.Publisher.ToString(),
+            PublisherKey: shown.Publisher.ToString(),
+            Subject: PlainText.Escape(message.Subject),
+            Key: TextOf(message.Key.Span),
+            Id: envelope.Id is { } id ? PlainText.Escape(id) : null,
+            Headers: [.. (message.Headers ?? []).Select(header => $"{PlainText.Escape(header.Name)}: {TextOf(header.Value.Span)}")],
+            Sent: envelope.Time,
+            Bytes: message.Payload.Length,
+            Payload: shown.Error != DecodeError.None ? "" : TextOf(message.Payload.Span),
+            Note: shown.Error != DecodeError.None ? $"malformed ({shown.Error})"
                 : envelope.IsEncrypted ? "encrypted"
                 : envelope.IsLarge ? "part of a large message"
                 : null,
-            ["signers"] = certificate.Certificate.Entries.Select(entry => (int)entry.Witness.Value).ToJson(),
-            ["certifiedBatch"] = certificate.Batch.Sequence.ToString(),
-            ["certifiedDigest"] = certificate.Batch.Digest.ToString(),
-        };
+            Signers: [.. certificate.Certificate.Entries.Select(entry => entry.Witness.Value)],
+            CertifiedBatch: certificate.Batch.Sequence.ToString(),
+            CertifiedDigest: certificate.Batch.Digest.ToString());
     }
 
     /// <summary>Returns the messages with the times at which the witnesses say that they stored them.</summary>
-    public static async Task<JsonObject> ListAsync(
-        BftClient client, Topic topic, IReadOnlyList<(Slot Batch, JsonObject View)> messages, CancellationToken cancellationToken)
+    public static async Task<MessagesAnswer> ListAsync(
+        BftClient client, Topic topic, IReadOnlyList<(Slot Batch, MessageRow View)> messages, CancellationToken cancellationToken)
     {
         Dictionary<Slot, StoredTime> times =
             await StoredTimes.FindAsync(client, topic, messages.Select(one => one.Batch), cancellationToken);
-        return new JsonObject
-        {
-            ["messages"] = messages.Select(one => one.View).ToJson(),
-            ["stored"] = messages.Select(one => times.GetValueOrDefault(one.Batch) is { } stored
-                ? new JsonObject { ["time"] = stored.Time, ["isExact"] = stored.IsExact }
-                : null).ToJson(),
-        };
+        return new MessagesAnswer(messages.Select(one => one.View), messages.Select(one => times.GetValueOrDefault(one.Batch)));
     }
 
     /// <summary>Control characters and marks that reverse the text's direction are shown as codes.</summary>

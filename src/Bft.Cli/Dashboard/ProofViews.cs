@@ -1,4 +1,4 @@
-using System.Text.Json.Nodes;
+using Bft.Cli.Dashboard.Answers;
 using Bft.Cli.Proofs;
 using Bft.Cli.Subscribing;
 using Bft.Client;
@@ -16,21 +16,18 @@ internal sealed class ProofViews(BftClient client)
 
     private ClusterFile Cluster => client.Cluster;
 
-    public async Task<JsonObject> EvidenceAsync(CancellationToken cancellationToken)
+    public async Task<EvidenceAnswer> EvidenceAsync(CancellationToken cancellationToken)
     {
         WitnessEvidence[] answers = await client.GetEvidenceAsync(cancellationToken);
-        return new JsonObject
-        {
-            ["answering"] = answers.Count(answer => answer.Problem is null),
-            ["faultyClients"] = answers.SelectMany(answer => answer.Evidence)
-                .Select(piece => Cluster.ClientOf(piece.Offender)?.Name).OfType<string>()
-                .Distinct(StringComparer.Ordinal).Select(PlainText.Escape).ToJson(),
-            ["evidence"] = answers.SelectMany(answer => answer.Evidence).DistinctBy(piece => (piece.Offender, piece.Slot))
-                .Select(ViewOf).ToJson(),
-        };
+        VerifiedEvidence[] pieces = [.. answers.SelectMany(answer => answer.Evidence)];
+        return new EvidenceAnswer(
+            Answering: answers.Count(answer => answer.Problem is null),
+            FaultyClients: pieces.Select(piece => Cluster.ClientOf(piece.Offender)?.Name).OfType<string>()
+                .Distinct(StringComparer.Ordinal).Select(PlainText.Escape),
+            Evidence: pieces.DistinctBy(piece => (piece.Offender, piece.Slot)).Select(ViewOf));
     }
 
-    public async Task<JsonObject> VerifyAsync(Stream upload, CancellationToken cancellationToken)
+    public async Task<Answer> VerifyAsync(Stream upload, CancellationToken cancellationToken)
     {
         using MemoryStream file = new(); // bound: the server's limit on a request
         await upload.CopyToAsync(file, cancellationToken);
@@ -39,9 +36,9 @@ internal sealed class ProofViews(BftClient client)
         return Evidence.TryParse(Cluster.Genesis.Cluster, bytes, out Evidence? evidence) ? VerifyEvidence(evidence) : VerifyProof(file);
     }
 
-    private JsonObject VerifyProof(Stream file)
+    private ProofVerdictAnswer VerifyProof(Stream file)
     {
-        List<JsonObject> shown = []; // bound: MessagesShown
+        List<MessageRow> shown = []; // bound: MessagesShown
         ReceiptContents contents = new();
         long messages = 0;
         ProofVerdict verdict = new ProofVerifier(Cluster)
@@ -53,10 +50,12 @@ internal sealed class ProofViews(BftClient client)
         IEnumerable<string> details = verdict.Export is { } export
             ? DetailsOf(export, messages)
             : verdict.Problems.Skip(1).Take(4).Select(problem => problem.Description);
-        JsonObject view = Verdict(verdict.Kind, verdict.Summary);
-        view["details"] = details.Select(PlainText.Escape).ToJson();
-        view["messages"] = verdict.Kind == VerdictKind.Valid ? shown.ToJson() : null;
-        return view;
+        return new ProofVerdictAnswer(
+            Verdict: ExportSummary.NameOf(verdict.Kind),
+            Text: verdict.Summary,
+            Evidence: null,
+            Details: details.Select(PlainText.Escape),
+            Messages: verdict.Kind == VerdictKind.Valid ? shown : null);
     }
 
     private IEnumerable<string> DetailsOf(ExportReader export, long messages)
@@ -70,12 +69,12 @@ internal sealed class ProofViews(BftClient client)
         return all.OfType<string>();
     }
 
-    private JsonObject VerifyEvidence(Evidence evidence) =>
+    private EvidenceVerdictAnswer VerifyEvidence(Evidence evidence) =>
         new EvidenceVerifier(Cluster.Committee, Ed25519.Instance).TryVerify(evidence, out VerifiedEvidence? verified, out RejectReason reason)
-            ? Verdict(VerdictKind.Valid, "The file is valid evidence, and proves a fault.", ViewOf(verified))
-            : Verdict(VerdictKind.Invalid, $"The evidence is invalid: {RejectSentence.Of(reason)}.");
+            ? new(ExportSummary.NameOf(VerdictKind.Valid), "The file is valid evidence, and proves a fault.", ViewOf(verified))
+            : new(ExportSummary.NameOf(VerdictKind.Invalid), $"The evidence is invalid: {RejectSentence.Of(reason)}.", Evidence: null);
 
-    private JsonObject ViewOf(VerifiedEvidence verified)
+    private EvidenceRow ViewOf(VerifiedEvidence verified)
     {
         EvidenceReport report = EvidenceReport.Of(verified, Cluster);
         Dictionary<string, string>[] sides = verified.Evidence switch
@@ -84,14 +83,12 @@ internal sealed class ProofViews(BftClient client)
             WitnessEquivocation witness => [SideOf(witness.First, report.First), SideOf(witness.Second, report.Second)],
             _ => [],
         };
-        return new JsonObject
-        {
-            ["sentence"] = PlainText.Escape(char.ToUpperInvariant(report.Sentence[0]) + report.Sentence[1..]),
-            ["witness"] = report.Witness,
-            ["isKeyRetired"] = report.IsKeyRetired,
-            ["offender"] = report.Offender.ToString(),
-            ["rows"] = sides[0].Select(row => new JsonArray(row.Key, row.Value, sides[1][row.Key])).ToJson(),
-        };
+        return new EvidenceRow(
+            Sentence: PlainText.Escape(char.ToUpperInvariant(report.Sentence[0]) + report.Sentence[1..]),
+            Witness: report.Witness,
+            IsKeyRetired: report.IsKeyRetired,
+            Offender: report.Offender.ToString(),
+            Rows: sides[0].Select(row => new[] { row.Key, row.Value, sides[1][row.Key] }));
     }
 
     private Dictionary<string, string> SideOf(SignedStatement signed) =>
@@ -106,14 +103,11 @@ internal sealed class ProofViews(BftClient client)
             ["Signature"] = signed.Signature.ToString(),
         };
 
-    private static Dictionary<string, string> SideOf(AckWithChain side, Digest claim) => new(StringComparer.Ordinal)
+    private static Dictionary<string, string> SideOf(AckWithChain side, Digest acked) => new(StringComparer.Ordinal)
     {
         ["Stream"] = side.Ack.Leaves[0].Statement.Batch.Stream.ToString(),
         ["Acknowledged batch"] = side.Ack.Leaves[0].Statement.Batch.Sequence.ToString(),
-        ["Digest in the disputed slot"] = claim.ToString(),
+        ["Digest in the disputed slot"] = acked.ToString(),
         ["Signature"] = side.Ack.Signature.ToString(),
     };
-
-    private static JsonObject Verdict(VerdictKind kind, string text, JsonObject? evidence = null) =>
-        new() { ["verdict"] = kind.ToString().ToLowerInvariant(), ["text"] = text, ["evidence"] = evidence };
 }

@@ -1,5 +1,5 @@
 using System.Text;
-using System.Text.Json.Nodes;
+using Bft.Cli.Dashboard.Answers;
 using Bft.Cli.Subscribing;
 using Bft.Client;
 using Bft.Configuration;
@@ -22,7 +22,7 @@ internal sealed class SearchStep(string text, ClusterFile cluster)
     private const int KeyDigitsMin = 8;
 
     // bound: ShownMax
-    private readonly PriorityQueue<(MessagePosition Position, JsonObject View), (long Recency, int Index)> _shown = new();
+    private readonly PriorityQueue<(MessagePosition Position, MessageRow View), (long Recency, int Index)> _shown = new();
     private long _bytes;
 
     public int Messages { get; private set; }
@@ -35,7 +35,7 @@ internal sealed class SearchStep(string text, ClusterFile cluster)
     public bool IsFull => Messages >= MessagesMax || _bytes >= BytesMax;
 
     /// <summary>Each stream's newest match comes first.</summary>
-    public IEnumerable<(MessagePosition Position, JsonObject View)> Shown => _shown.UnorderedItems
+    public IEnumerable<(MessagePosition Position, MessageRow View)> Shown => _shown.UnorderedItems
         .Select(item => item.Element).OrderByDescending(one => (one.Position.Stream, one.Position.Sequence, one.Position.Index));
 
     /// <param name="batch">The batch.</param>
@@ -47,13 +47,12 @@ internal sealed class SearchStep(string text, ClusterFile cluster)
         {
             Delivery delivery = batch[index];
             payloadBytes += delivery.Message.Payload.Length;
-            if (Find(delivery) is not (string field, string excerpt))
+            if (Find(delivery) is not { } match)
             {
                 continue;
             }
 
-            JsonObject view = MessageView.Of(delivery, cluster);
-            view["found"] = new JsonObject { ["field"] = field, ["excerpt"] = excerpt };
+            MessageRow view = MessageView.Of(delivery, cluster) with { Found = match };
             Matches++;
             _shown.Enqueue((delivery.MessagePosition, view), ((long)batch.Sequence.Value - (long)end.Value, index));
             if (_shown.Count > ShownMax)
@@ -67,12 +66,12 @@ internal sealed class SearchStep(string text, ClusterFile cluster)
         Messages += batch.Count;
     }
 
-    private (string Field, string Excerpt)? Find(in Delivery delivery)
+    private SearchMatch? Find(in Delivery delivery)
     {
         Message message = delivery.Message;
         _ = Envelope.Read(message, out Envelope envelope);
         bool isReadable = delivery.Error == DecodeError.None && !envelope.IsEncrypted;
-        (string, string)? found = In("payload", isReadable ? delivery.GetText() : null)
+        SearchMatch? found = In("payload", isReadable ? delivery.GetText() : null)
             ?? In("subject", message.Subject)
             ?? In("key", Encoding.UTF8.GetString(message.Key.Span))
             ?? In("id", envelope.Id)
@@ -87,7 +86,7 @@ internal sealed class SearchStep(string text, ClusterFile cluster)
     }
 
     /// <summary>The page shows only the start of a payload, so a match comes with the text around it.</summary>
-    private (string, string)? In(string field, string? value)
+    private SearchMatch? In(string field, string? value)
     {
         int at = value?.IndexOf(text, StringComparison.OrdinalIgnoreCase) ?? -1;
         if (value is null || at < 0)
@@ -100,6 +99,6 @@ internal sealed class SearchStep(string text, ClusterFile cluster)
 
         // The way through UTF-8 replaces half a character at either end.
         string excerpt = PayloadText.AsLine(Encoding.UTF8.GetBytes(value[from..to]));
-        return (field, $"{(from > 0 ? "…" : "")}{excerpt}{(to < value.Length ? "…" : "")}");
+        return new SearchMatch(field, $"{(from > 0 ? "…" : "")}{excerpt}{(to < value.Length ? "…" : "")}");
     }
 }

@@ -1,5 +1,4 @@
-using System.Diagnostics;
-using System.Text.Json.Nodes;
+using Bft.Cli.Dashboard.Answers;
 using Bft.Cli.Monitoring;
 using Bft.Client;
 using Bft.Protocol.Membership;
@@ -10,7 +9,7 @@ namespace Bft.Cli.Dashboard;
 
 /// <summary>Asks the witnesses for their status every second, and keeps a few minutes of figures for the plots.</summary>
 /// <remarks>It begins when a page asks, and pauses when none has asked for as long as the plots reach back.</remarks>
-internal sealed class StatusHistory(BftClient client) : IAsyncDisposable
+internal sealed class StatusHistory(BftClient client, TimeProvider time) : IAsyncDisposable
 {
     private const int SamplesMax = 180;
 
@@ -20,43 +19,32 @@ internal sealed class StatusHistory(BftClient client) : IAsyncDisposable
     private Task _asking = Task.CompletedTask;
     private int _roundsLeft;
     private volatile WitnessHealth[] _answers = [];
-    private volatile Sample[] _samples = []; // bound: SamplesMax
+    private volatile LoadSample[] _samples = []; // bound: SamplesMax
 
     /// <summary>A witness that is silent for this long is shown as down.</summary>
     public static TimeSpan AnswerTime { get; } = TimeSpan.FromSeconds(3);
 
     private CommitteeSize Size => client.Cluster.Committee.Size;
 
-    public async Task<JsonObject> NowAsync(CancellationToken cancellationToken)
+    public async Task<StatusAnswer> NowAsync(CancellationToken cancellationToken)
     {
         await KeepAsking().WaitAsync(cancellationToken);
-        return new JsonObject
-        {
-            ["name"] = client.Cluster.Genesis.Name,
-            ["id"] = client.Cluster.Genesis.Cluster.ToString(),
-            ["identity"] = client.Cluster.NameOf(client.Identity) ?? client.Identity.ToString(),
-            ["quorum"] = Size.Quorum,
-            ["epoch"] = client.Cluster.Committee.Epoch.Value,
-            ["witnesses"] = _answers.Select(answer => new JsonObject
-            {
-                ["index"] = answer.Witness.Value,
-                ["address"] = client.Cluster.EntryOf(answer.Witness)!.Address.Authority,
-                ["operator"] = client.Cluster.EntryOf(answer.Witness)!.Operator is { } name ? PlainText.Escape(name) : null,
-                ["state"] = answer.Status is { } status ? StatusView.StateOf(status) : answer.IsRefusal ? "refused" : "down",
-                ["text"] = answer.Status?.Text ?? answer.Problem,
-                ["behind"] = answer.Status?.Load.BehindBatches,
-                ["journalBytes"] = answer.Status?.JournalBytes,
-                ["peers"] = (answer.Status?.Peers ?? []).Where(peer => peer.IsConnected)
-                    .Select(peer => (int)peer.Witness.Value).ToJson(),
-            }).ToJson(),
-            ["samples"] = _samples.Select(sample => new JsonObject
-            {
-                ["time"] = sample.Time,
-                ["rate"] = sample.Rate,
-                ["latency"] = sample.Latency,
-                ["queue"] = sample.Queue,
-            }).ToJson(),
-        };
+        return new StatusAnswer(
+            Name: client.Cluster.Genesis.Name,
+            Id: client.Cluster.Genesis.Cluster.ToString(),
+            Identity: client.Cluster.NameOf(client.Identity) ?? client.Identity.ToString(),
+            Quorum: Size.Quorum,
+            Epoch: client.Cluster.Committee.Epoch.Value,
+            Witnesses: _answers.Select(answer => new WitnessRow(
+                Index: answer.Witness.Value,
+                Address: client.Cluster.EntryOf(answer.Witness)!.Address.Authority,
+                Operator: client.Cluster.EntryOf(answer.Witness)!.Operator is { } name ? PlainText.Escape(name) : null,
+                State: answer.Status is { } status ? StatusView.StateOf(status) : answer.IsRefusal ? "refused" : "down",
+                Text: answer.Status?.Text ?? answer.Problem,
+                Behind: answer.Status?.Load.BehindBatches,
+                JournalBytes: answer.Status?.JournalBytes,
+                Peers: (answer.Status?.Peers ?? []).Where(peer => peer.IsConnected).Select(peer => peer.Witness.Value))),
+            Samples: _samples);
     }
 
     public async ValueTask DisposeAsync()
@@ -94,17 +82,17 @@ internal sealed class StatusHistory(BftClient client) : IAsyncDisposable
 
     private async Task AskAsync(TaskCompletionSource answered, CancellationToken cancellationToken)
     {
-        using PeriodicTimer timer = new(TimeSpan.FromSeconds(1));
+        using PeriodicTimer timer = new(TimeSpan.FromSeconds(1), time);
         long before = 0;
         _answers = [];
         _samples = [];
         do
         {
-            long now = Stopwatch.GetTimestamp();
+            long now = time.GetTimestamp();
             WitnessHealth[] answers = await client.GetBriefStatusAsync(cancellationToken);
             if (_answers.Length > 0)
             {
-                _samples = [.. _samples.TakeLast(SamplesMax - 1), SampleOf(_answers, answers, Stopwatch.GetElapsedTime(before, now))];
+                _samples = [.. _samples.TakeLast(SamplesMax - 1), SampleOf(_answers, answers, time.GetElapsedTime(before, now))];
             }
 
             (_answers, before) = (answers, now);
@@ -114,7 +102,7 @@ internal sealed class StatusHistory(BftClient client) : IAsyncDisposable
     }
 
     /// <summary>Each figure is the highest that f + 1 witnesses claim, so one liar cannot inflate it.</summary>
-    private Sample SampleOf(WitnessHealth[] before, WitnessHealth[] after, TimeSpan between)
+    private LoadSample SampleOf(WitnessHealth[] before, WitnessHealth[] after, TimeSpan between)
     {
         (LoadCounts Before, LoadCounts After)[] pairs =
         [
@@ -122,14 +110,12 @@ internal sealed class StatusHistory(BftClient client) : IAsyncDisposable
                 .Where(pair => pair is { First: not null, Second: not null } && pair.First.Run == pair.Second.Run)
                 .Select(pair => (pair.First!.Load, pair.Second!.Load)),
         ];
-        return new Sample(
-            DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
+        return new LoadSample(
+            time.WallMs,
             Size.HighestCredible(pairs.Select(pair => (double?)Math.Max(0, pair.After.RecordedMessages - pair.Before.RecordedMessages) / between.TotalSeconds)),
             Size.HighestCredible(pairs.Where(pair => pair.After.TimedBatches > pair.Before.TimedBatches).Select(pair =>
                 (double?)Math.Max(0, pair.After.CertificationMicroseconds - pair.Before.CertificationMicroseconds)
                 / (pair.After.TimedBatches - pair.Before.TimedBatches) / 1000)),
             Size.HighestCredible(pairs.Select(pair => (double?)pair.After.QueueLength)));
     }
-
-    private sealed record Sample(long Time, double? Rate, double? Latency, double? Queue);
 }

@@ -23,10 +23,10 @@ internal sealed record TopicListing(TopicPage Page, int Own, bool HasMoreOwn)
         TopicPage listed = string.IsNullOrEmpty(after)
             ? first
             : await client.GetTopicsAsync(prefix, after, BftClient.TopicsPerPageMax, cancellationToken);
-        return new TopicListing(Cut(listed, hidesOwn), first.Topics.Count(one => IsOwn(one.Topic)), first.Next is not null);
+        return new TopicListing(FirstPageOf(listed, hidesOwn), first.Topics.Count(one => IsOwn(one.Topic)), first.Next is not null);
     }
 
-    public static TopicPage Cut(TopicPage listed, bool hidesOwn)
+    public static TopicPage FirstPageOf(TopicPage listed, bool hidesOwn)
     {
         TopicInfo[] shown = [.. listed.Topics.Where(one => !hidesOwn || !IsOwn(one.Topic))];
         return shown.Length > PageLength

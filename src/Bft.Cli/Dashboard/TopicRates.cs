@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using Bft.Client;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -10,7 +9,7 @@ namespace Bft.Cli.Dashboard;
 /// Measures the messages per second of the topics on the page. A topic's count would not do, because retention lowers
 /// it.
 /// </summary>
-internal sealed class TopicRates(BftClient client)
+internal sealed class TopicRates(BftClient client, TimeProvider time)
 {
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan IntervalMax = TimeSpan.FromSeconds(30);
@@ -21,30 +20,30 @@ internal sealed class TopicRates(BftClient client)
     public async Task<double?> MeasureAsync(TopicInfo topic, CancellationToken cancellationToken)
     {
         foreach (KeyValuePair<Topic, Sample> old in _samples.Where(
-            sample => Stopwatch.GetElapsedTime(sample.Value.At) > IntervalMax))
+            sample => time.GetElapsedTime(sample.Value.At) > IntervalMax))
         {
             _samples.TryRemove(old);
         }
 
         Sample? last = _samples.GetValueOrDefault(topic.Topic);
-        if (DateTimeOffset.UtcNow - topic.LastActivity > IntervalMax)
+        if (time.GetUtcNow() - topic.LastActivity > IntervalMax)
         {
             return 0;
         }
 
         if (!client.Cluster.MayRead(topic.Topic, client.Identity)
-            || (last is not null && Stopwatch.GetElapsedTime(last.At) < IntervalMin))
+            || (last is not null && time.GetElapsedTime(last.At) < IntervalMin))
         {
             return last?.Rate;
         }
 
-        long now = Stopwatch.GetTimestamp();
+        long now = time.GetTimestamp();
         IReadOnlyList<StreamInfo> streams = await client.GetStreamsAsync(topic.Topic, last?.End, cancellationToken);
         Cursor end = new(topic.Topic);
         streams.ToList().ForEach(stream => end.Set(stream.Stream, new CursorPosition(stream.End)));
         double? rate = last is null
             ? null
-            : streams.Sum(stream => stream.Messages) / Stopwatch.GetElapsedTime(last.At, now).TotalSeconds;
+            : streams.Sum(stream => stream.Messages) / time.GetElapsedTime(last.At, now).TotalSeconds;
         return (_samples[topic.Topic] = new Sample(now, end, rate)).Rate;
     }
 

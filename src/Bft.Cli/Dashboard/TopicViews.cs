@@ -1,4 +1,4 @@
-using System.Text.Json.Nodes;
+using Bft.Cli.Dashboard.Answers;
 using Bft.Cli.Directories;
 using Bft.Client;
 using Bft.Configuration;
@@ -10,7 +10,7 @@ using Microsoft.AspNetCore.Http;
 namespace Bft.Cli.Dashboard;
 
 /// <summary>The dashboard's topics, with their readers and their last messages.</summary>
-internal sealed class TopicViews(BftClient client)
+internal sealed class TopicViews(BftClient client, TimeProvider time)
 {
     public const int MessagesMax = 1000;
 
@@ -19,27 +19,22 @@ internal sealed class TopicViews(BftClient client)
     /// <summary>Each cursor's lag costs calls to the witnesses, so a page shows at most this many.</summary>
     private const int ReadersMax = 16;
 
-    private readonly TopicRates _rates = new(client);
+    private readonly TopicRates _rates = new(client, time);
 
-    public async Task<JsonObject> PageAsync(
+    public async Task<TopicsAnswer> PageAsync(
         string prefix, string? after, bool hidesOwn, GroupViews groups, CancellationToken cancellationToken)
     {
         TopicListing listing = await TopicListing.ReadAsync(client, prefix, after, hidesOwn, cancellationToken);
-        return new JsonObject
-        {
-            ["next"] = listing.Page.Next,
-            ["own"] = listing.Own,
-            ["hasMoreOwn"] = listing.HasMoreOwn,
-            ["topics"] = (await RowsAsync(listing.Page.Topics, groups, cancellationToken)).ToJson(),
-        };
+        TopicRow[] rows = await RowsAsync(listing.Page.Topics, groups, cancellationToken);
+        return new TopicsAnswer(listing.Page.Next, listing.Own, listing.HasMoreOwn, rows);
     }
 
-    public async Task<JsonObject> OneAsync(string name, GroupViews groups, CancellationToken cancellationToken)
+    public async Task<Answer> OneAsync(string name, GroupViews groups, CancellationToken cancellationToken)
     {
         string missing = $"There is no topic named “{PlainText.Escape(name)}”.";
         if (Topic.WhyIllegal(name) is { } why)
         {
-            return new JsonObject { ["missing"] = $"{missing} {why}" };
+            return new MissingAnswer($"{missing} {why}");
         }
 
         Topic topic = new(name);
@@ -49,43 +44,36 @@ internal sealed class TopicViews(BftClient client)
         DirectoryTopic? entry = rules.Entry;
         if (entry is null || (figures is null && entry.Name != name))
         {
-            bool isSecret = entry is not null && !rules.MayList(client.Identity);
-            return new JsonObject
-            {
-                ["missing"] = entry is null ? missing
-                    : isSecret ? $"This identity may not read a topic named “{PlainText.Escape(name)}”."
-                    : $"{missing} Nobody has published to it, or its messages were deleted.",
-            };
+            bool isSecret = entry is not null && !cluster.RulesOf(topic).MayList(client.Identity);
+            return new MissingAnswer(entry is null ? missing
+                : isSecret ? $"This identity may not read a topic named “{PlainText.Escape(name)}”."
+                : $"{missing} Nobody has published to it, or its messages were deleted.");
         }
 
         bool mayRead = cluster.MayRead(topic, client.Identity);
         IReadOnlyList<StreamInfo> streams = mayRead ? await client.GetStreamsAsync(topic, null, cancellationToken) : [];
-        return new JsonObject
-        {
-            ["mayRead"] = mayRead,
-            ["figures"] = figures is null ? null : (await RowsAsync([figures], groups, cancellationToken))[0],
-            ["entry"] = DirectoryViews.ViewOf(entry),
-            ["source"] = EntryFields.NameOf(rules.Source),
-            ["keeps"] = PlainText.Escape(EntryFields.RetentionOf(entry, cluster, topic)),
-            ["isOrdered"] = cluster.OrderOf(topic) is not null,
-            ["streamCount"] = streams.Count,
-            ["streams"] = streams.OrderByDescending(stream => stream.Messages).ThenBy(stream => stream.Stream).Take(StreamsMax)
-                .Select(stream => new JsonObject
-                {
-                    ["id"] = stream.Stream.ToString(),
-                    ["publisher"] = cluster.NameOf(stream.Publisher) ?? stream.Publisher.ToString(),
-                    ["start"] = stream.Start.Value,
-                    ["end"] = stream.End.Value,
-                    ["messages"] = stream.Messages,
-                    ["isEstimate"] = stream.IsEstimate,
-                    ["oldestSeconds"] = (DateTimeOffset.UtcNow - stream.Oldest)?.TotalSeconds,
-                }).ToJson(),
-        };
+        return new TopicAnswer(
+            MayRead: mayRead,
+            Figures: figures is null ? null : (await RowsAsync([figures], groups, cancellationToken))[0],
+            Entry: EntryRow.Of(entry),
+            Source: EntryFields.NameOf(rules.Source),
+            Keeps: PlainText.Escape(EntryFields.RetentionOf(entry, cluster, topic)),
+            IsOrdered: cluster.OrderOf(topic) is not null,
+            StreamCount: streams.Count,
+            Streams: streams.OrderByDescending(stream => stream.Messages).ThenBy(stream => stream.Stream).Take(StreamsMax)
+                .Select(stream => new TopicStreamRow(
+                    Id: stream.Stream.ToString(),
+                    Publisher: cluster.NameOf(stream.Publisher) ?? stream.Publisher.ToString(),
+                    Start: stream.Start.Value,
+                    End: stream.End.Value,
+                    Messages: stream.Messages,
+                    IsEstimate: stream.IsEstimate,
+                    OldestSeconds: (time.GetUtcNow() - stream.Oldest)?.TotalSeconds)));
     }
 
-    public async Task<JsonObject> MessagesAsync(Topic topic, int count, CancellationToken cancellationToken)
+    public async Task<MessagesAnswer> MessagesAsync(Topic topic, int count, CancellationToken cancellationToken)
     {
-        List<(Slot Batch, JsonObject View)> messages = []; // bound: count
+        List<(Slot Batch, MessageRow View)> messages = []; // bound: count
         await using Subscription last = await client.SubscribeAsync(topic, new SubscriptionOptions { Tail = count, UntilEnd = true }, cancellationToken);
         await foreach (Delivery delivery in last.WithCancellation(cancellationToken))
         {
@@ -117,7 +105,7 @@ internal sealed class TopicViews(BftClient client)
         throw new BadHttpRequestException("The witnesses do not have this message. Retention may have deleted it.", StatusCodes.Status404NotFound);
     }
 
-    private async Task<JsonObject[]> RowsAsync(
+    private async Task<TopicRow[]> RowsAsync(
         IReadOnlyList<TopicInfo> topics, GroupViews groups, CancellationToken cancellationToken)
     {
         HashSet<Topic> shown = [.. topics.Select(topic => topic.Topic)];
@@ -128,32 +116,26 @@ internal sealed class TopicViews(BftClient client)
         Dictionary<Topic, string[]> holds = [];
         foreach (Topic topic in shown)
         {
-            holds[topic] = [.. (await client.GetHoldsAsync(topic, cancellationToken)).Select(HoldView.TextOf)];
+            IEnumerable<ConsumerHold> found = await client.GetHoldsAsync(topic, cancellationToken);
+            holds[topic] = [.. found.Select(hold => HoldView.TextOf(hold, time.GetUtcNow()))];
         }
 
-        return [.. topics.Zip(rates, (topic, rate) => new JsonObject
-        {
-            ["name"] = topic.Topic.Name,
-            ["shown"] = PlainText.Escape(topic.Topic.Name),
-            ["isOwn"] = TopicListing.IsOwn(topic.Topic),
-            ["publishers"] = topic.Publishers,
-            ["messages"] = topic.Messages,
-            ["bytes"] = topic.Bytes,
-            ["isEstimate"] = topic.IsEstimate,
-            ["rate"] = rate,
-            ["policy"] = client.Cluster.RulesOf(topic.Topic).Entry is not { } entry ? "" : PlainText.Escape(
+        return [.. topics.Zip(rates, (topic, rate) => new TopicRow(
+            Name: topic.Topic.Name,
+            Shown: PlainText.Escape(topic.Topic.Name),
+            IsOwn: TopicListing.IsOwn(topic.Topic),
+            Publishers: topic.Publishers,
+            Messages: topic.Messages,
+            Bytes: topic.Bytes,
+            IsEstimate: topic.IsEstimate,
+            Rate: rate,
+            Policy: client.Cluster.RulesOf(topic.Topic).Entry is not { } entry ? "" : PlainText.Escape(
                 $"publish: {EntryFields.List(entry.Publishers)} · read: {EntryFields.List(entry.Readers)} "
                 + $"· keeps {string.Join(" · ", holds[topic.Topic].Prepend(EntryFields.RetentionOf(entry, client.Cluster, topic.Topic)))}"),
-            ["holds"] = holds[topic.Topic].Select(PlainText.Escape).ToJson(),
-            ["ageSeconds"] = (DateTimeOffset.UtcNow - topic.LastActivity).TotalSeconds,
-            ["readers"] = readers.Where(reader => reader.Topic == topic.Topic).Select(reader => new JsonObject
-            {
-                ["kind"] = reader.Kind,
-                ["name"] = PlainText.Escape(reader.Name),
-                ["exactName"] = reader.Name,
-                ["lag"] = reader.Lag,
-            }).ToJson(),
-        })];
+            Holds: holds[topic.Topic].Select(PlainText.Escape),
+            AgeSeconds: (time.GetUtcNow() - topic.LastActivity).TotalSeconds,
+            Readers: readers.Where(reader => reader.Topic == topic.Topic)
+                .Select(reader => new ReaderRow(reader.Kind, PlainText.Escape(reader.Name), reader.Name, reader.Lag))))];
     }
 
     private async Task<List<Reader>> CursorsAsync(HashSet<Topic> topics, CancellationToken cancellationToken)

@@ -20,13 +20,16 @@ internal sealed class DemoCluster : IAsyncDisposable
     private readonly List<BftClient> _clients = [];
     private readonly WitnessProcess?[] _witnesses = new WitnessProcess?[Count + 1]; // the last joins later
 
-    public DemoCluster(bool isKept)
+    public DemoCluster(bool isKept, TimeProvider time)
     {
+        Time = time;
         _isKept = isKept;
         DirectoryInfo root = FileProblem.Explaining(
             "create the demo's directory", Path.Combine(Path.GetTempPath(), "bft-demo-…"), () => Directory.CreateTempSubdirectory("bft-demo-"));
         Folder = new ClusterFolder(Path.Combine(root.FullName, ClusterFolder.ClusterFileName));
     }
+
+    public TimeProvider Time { get; }
 
     public ClusterFolder Folder { get; }
 

@@ -46,7 +46,7 @@ internal static class DemoCommand
         if (session.Get(WithDashboard))
         {
             int? port = DashboardCommand.PortOf(session);
-            await using DemoCluster live = new(session.Get(Keep));
+            await using DemoCluster live = new(session.Get(Keep), session.Time);
             await new DemoDashboard(session, live).RunAsync(port);
             return;
         }
@@ -55,7 +55,7 @@ internal static class DemoCommand
         InputFile.CheckExists(input, "the input file");
         CommandException.ThrowIf(
             new FileInfo(input).Length == 0, $"{input} is empty. Pass a file with at least one line to --input.");
-        await using DemoCluster cluster = new(session.Get(Keep));
+        await using DemoCluster cluster = new(session.Get(Keep), session.Time);
         await new DemoScript(session, cluster, input, session.Get(Keep)).RunAsync();
     }
 }

@@ -29,7 +29,7 @@ internal sealed class DemoDashboard(Session session, DemoCluster demo)
         try
         {
             await using BftClient viewer = BftClient.Connect(reader.Options with { ConnectTimeout = StatusHistory.AnswerTime });
-            await using DashboardServer server = await DashboardServer.StartAsync(viewer, port);
+            await using DashboardServer server = await DashboardServer.StartAsync(viewer, session.Time, port);
             session.Say($"""
                 Four witnesses certify made-up rates and orders, and mallory has signed two batches for one slot. Try in another terminal:
                   export BFT_CLUSTER={Screen.Quoted(demo.Folder.ClusterFilePath)} BFT_IDENTITY={DemoCluster.FirstReceiver}
@@ -54,23 +54,23 @@ internal sealed class DemoDashboard(Session session, DemoCluster demo)
 
     private static Message Text(string text, string subject) => new(Encoding.UTF8.GetBytes(text)) { Subject = subject };
 
-    private static async Task PublishAsync(BftClient client, string topic, TimeSpan pace, Func<int, IEnumerable<Message>> next, CancellationToken stop)
+    private async Task PublishAsync(BftClient client, string topic, TimeSpan interval, Func<int, IEnumerable<Message>> next, CancellationToken stop)
     {
         await using Publisher publisher = await client.OpenPublisherAsync(
             topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero, AllowLossOnDispose = true }, stop);
-        using PeriodicTimer timer = new(pace);
+        using PeriodicTimer timer = new(interval, session.Time);
         for (int tick = 0; await timer.WaitForNextTickAsync(stop); tick++)
         {
             await publisher.SendManyAsync(next(tick).ToArray(), stop);
         }
     }
 
-    private static async Task ReadAsync(BftClient client, string topic, string cursor, TimeSpan work, CancellationToken stop)
+    private async Task ReadAsync(BftClient client, string topic, string cursor, TimeSpan work, CancellationToken stop)
     {
         await using Subscription subscription = await client.SubscribeAsync(topic, new() { CursorName = cursor, AllowGaps = true }, stop);
         await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(stop))
         {
-            await Task.Delay(work, stop);
+            await Task.Delay(work, session.Time, stop);
             await subscription.CommitAsync(batch, stop);
         }
     }

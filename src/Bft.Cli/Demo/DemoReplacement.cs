@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using Bft.Cli.Clusters;
 using Bft.Cli.Processes;
@@ -25,12 +24,12 @@ internal sealed class DemoReplacement(DemoCluster demo, CancellationToken token)
         await Task.WhenAll(Enumerable.Range(0, Leaver).Select(index => BftAsync("committee", "approve", proposal, "--index", Text(index), "--yes")));
 
         PublishedMessage message;
-        long begun = Stopwatch.GetTimestamp();
+        long begun = demo.Time.GetTimestamp();
         do
         {
             message = await publisher.PublishAsync(new Message("published during the change"u8.ToArray()), token);
         }
-        while (message.Batch.Certificate.Epoch.Value == 0 && Stopwatch.GetElapsedTime(begun).TotalSeconds < 30);
+        while (message.Batch.Certificate.Epoch.Value == 0 && demo.Time.GetElapsedTime(begun).TotalSeconds < 30);
 
         await BftAsync("committee", "status", "--wait", "30s", "--index", "0");
         await demo.KillAsync(Leaver);

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
 using Bft.Cli.Files;
@@ -25,7 +24,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
     private static readonly Topic Payments = new("payments");
 
     private readonly DemoSteps _steps = new(session);
-    private readonly long _begun = Stopwatch.GetTimestamp();
+    private readonly long _begun = session.Time.GetTimestamp();
     private readonly CancellationToken _token = session.Interrupted;
     private byte[][] _lines = [];
     private string _inputDigest = "";
@@ -34,7 +33,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
     private StreamId _stream;
     private string _evidencePath = "";
 
-    private double Elapsed => Stopwatch.GetElapsedTime(_begun).TotalSeconds;
+    private double Elapsed => session.Time.GetElapsedTime(_begun).TotalSeconds;
 
     public async Task RunAsync()
     {
@@ -109,7 +108,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
 
     private async Task<string[]> PublishRestAsync(Publisher publisher)
     {
-        long begun = Stopwatch.GetTimestamp();
+        long begun = session.Time.GetTimestamp();
         int half = _lines.Length / 2;
         for (int i = 1; i < _lines.Length; i++)
         {
@@ -128,7 +127,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         }
 
         await publisher.FlushAsync(_token);
-        double seconds = Stopwatch.GetElapsedTime(begun).TotalSeconds;
+        double seconds = session.Time.GetElapsedTime(begun).TotalSeconds;
         long bytes = _lines.Sum(line => (long)line.Length);
         return
         [
@@ -139,7 +138,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
 
     private async Task<string[]> ReceiveAsync(Task<DemoReceiver[]> receiving)
     {
-        DemoReceiver[] receivers = await receiving.WaitAsync(CatchUpLimit, _token);
+        DemoReceiver[] receivers = await receiving.WaitAsync(CatchUpLimit, session.Time, _token);
         foreach (DemoReceiver receiver in receivers)
         {
             if (receiver.Count != _lines.Length || receiver.Digest != _inputDigest)
@@ -159,9 +158,9 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
     {
         ulong goal = (await TipsAsync()).Max() ?? throw new InvalidOperationException("no witness has stored any batch of the stream.");
         await demo.RestartAsync(Victim, _token);
-        long begun = Stopwatch.GetTimestamp();
+        long begun = session.Time.GetTimestamp();
         ulong? last = null;
-        while (Stopwatch.GetElapsedTime(begun) < CatchUpLimit)
+        while (session.Time.GetElapsedTime(begun) < CatchUpLimit)
         {
             last = (await TipsAsync())[Victim];
             if (last == goal)
@@ -169,7 +168,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
                 return [string.Create(CultureInfo.InvariantCulture, $"it missed the second half and now has all batches up to {goal}, like its peers")];
             }
 
-            await Task.Delay(Poll, _token);
+            await Task.Delay(Poll, session.Time, _token);
         }
 
         throw new InvalidOperationException($"the witness did not catch up: its latest batch is {last?.ToString(CultureInfo.InvariantCulture) ?? "none"}, and its peers' is {goal}.");
@@ -186,7 +185,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         "a witness's signature with one byte changed fails verification:",
         $"  {Forgeries.ChangeSignature(demo.File, _firstReceipt)}",
         "a message from an unknown key is refused by the witnesses:",
-        $"  {await Forgeries.PublishAsStrangerAsync(demo, Rates, _token)}",
+        $"  {await Forgeries.PublishWithUnknownKeyAsync(demo, Rates, _token)}",
     ];
 
     private async Task<string[]> EquivocateAsync()
@@ -194,27 +193,27 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
         Evidence evidence = await DoubleSigning.CommitAsync(demo, Payments, _token);
         _evidencePath = Path.Combine(demo.Folder.Root, "mallory.evidence");
         ReplacedFile.WriteAll(_evidencePath, "the evidence file", evidence.Encode());
-        int holding = await CountEvidenceAsync();
+        int informed = await CountEvidenceAsync();
         return
         [
             "mallory signed \"pay Bob\" and \"pay Carol\" for the same slot of her stream",
-            $"{holding} of {DemoCluster.Count} witnesses have the evidence; saved as mallory.evidence ({new FileInfo(_evidencePath).Length:N0} bytes)",
+            $"{informed} of {DemoCluster.Count} witnesses have the evidence; saved as mallory.evidence ({new FileInfo(_evidencePath).Length:N0} bytes)",
         ];
     }
 
     /// <summary>Witnesses tell one another of evidence: soon all of them hold it.</summary>
     private async Task<int> CountEvidenceAsync()
     {
-        long begun = Stopwatch.GetTimestamp();
+        long begun = session.Time.GetTimestamp();
         while (true)
         {
-            int holding = (await _desk.GetStatusAsync(_token)).Count(answer => answer.Status is StatusFrame { EvidenceCount: > 0 });
-            if (holding == DemoCluster.Count || Stopwatch.GetElapsedTime(begun) > CatchUpLimit / 6)
+            int informed = (await _desk.GetStatusAsync(_token)).Count(answer => answer.Status is StatusFrame { EvidenceCount: > 0 });
+            if (informed == DemoCluster.Count || session.Time.GetElapsedTime(begun) > CatchUpLimit / 6)
             {
-                return holding > 0 ? holding : throw new InvalidOperationException("no witness has the evidence.");
+                return informed > 0 ? informed : throw new InvalidOperationException("no witness has the evidence.");
             }
 
-            await Task.Delay(Poll, _token);
+            await Task.Delay(Poll, session.Time, _token);
         }
     }
 
@@ -226,16 +225,7 @@ internal sealed class DemoScript(Session session, DemoCluster demo, string input
 
     private void End(DemoReceiver receiver)
     {
-        session.Event("demo", fields =>
-        {
-            fields.WriteNumber("messages", receiver.Count);
-            fields.WriteString("sha256", receiver.Digest);
-            fields.WriteNumber("seconds", Math.Round(Elapsed, 3));
-            if (isKept)
-            {
-                fields.WriteString("folder", demo.Folder.Root);
-            }
-        });
+        session.Event(new DemoEvent(receiver.Count, receiver.Digest, Math.Round(Elapsed, 3), isKept ? demo.Folder.Root : null));
         string bft = Screen.Program;
         _steps.Say(string.Create(CultureInfo.InvariantCulture, $"\n[green]✓[/] All steps passed in {Elapsed:0.0} s. {(isKept ? $"The files are kept in {PlainText.Escape(demo.Folder.Root).EscapeMarkup()}" : "The temporary cluster is removed")}.\n"));
         _steps.Say("[bold]To run your own cluster:[/]");

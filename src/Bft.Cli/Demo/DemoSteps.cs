@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using Bft.Cli.Output;
 using Bft.Protocol.Model;
@@ -20,7 +19,7 @@ internal sealed class DemoSteps(Session session)
     public async Task DoAsync(string title, Func<Task<string[]>> step)
     {
         _number++;
-        long begun = Stopwatch.GetTimestamp();
+        long begun = session.Time.GetTimestamp();
         try
         {
             string[] details;
@@ -29,7 +28,7 @@ internal sealed class DemoSteps(Session session)
                 details = await step();
             }
 
-            Show(title, Stopwatch.GetElapsedTime(begun).TotalSeconds, details);
+            Show(title, session.Time.GetElapsedTime(begun).TotalSeconds, details);
         }
         catch (OperationCanceledException) when (session.Interrupted.IsCancellationRequested)
         {
@@ -54,10 +53,10 @@ internal sealed class DemoSteps(Session session)
     private static IEnumerable<string> Wrapped(string text)
     {
         int width = Screen.Out.Profile.Width - 6;
-        while (text.Length > width && text.LastIndexOf(' ', width) is var cut and > 8)
+        while (text.Length > width && text.LastIndexOf(' ', width) is var space and > 8)
         {
-            yield return text[..cut];
-            text = "  " + text[(cut + 1)..];
+            yield return text[..space];
+            text = "  " + text[(space + 1)..];
         }
 
         yield return text;
@@ -65,13 +64,7 @@ internal sealed class DemoSteps(Session session)
 
     private void Show(string title, double seconds, string[] details)
     {
-        session.Event("step", fields =>
-        {
-            fields.WriteNumber("number", _number);
-            fields.WriteString("title", title);
-            fields.WriteNumber("seconds", Math.Round(seconds, 3));
-            fields.WriteStrings("details", details);
-        });
+        session.Event(new DemoStepEvent(_number, title, Math.Round(seconds, 3), details));
         Say(string.Create(CultureInfo.InvariantCulture, $"[green]{_number,2} ✓[/] [bold]{title.EscapeMarkup().PadRight(TitleWidth)}[/] [grey]{seconds,5:0.0} s[/]"));
         foreach (string detail in details)
         {

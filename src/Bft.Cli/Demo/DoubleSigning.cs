@@ -65,7 +65,7 @@ internal static class DoubleSigning
             WindowBytes = WindowBytes,
         });
         using AsyncDuplexStreamingCall<IPublishRequest, IPublishReply> call = new WitnessClient(channel.Calls)
-            .Publish(new CallOptions(deadline: DateTime.UtcNow + Timeout, cancellationToken: cancellationToken));
+            .Publish(new CallOptions(deadline: TimeProvider.System.GetUtcNow().UtcDateTime + Timeout, cancellationToken: cancellationToken));
         try
         {
             await foreach (IPublishReply reply in call.ResponseStream.ReadAllAsync(cancellationToken))

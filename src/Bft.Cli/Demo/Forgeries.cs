@@ -36,23 +36,23 @@ internal static class Forgeries
     }
 
     /// <summary>Publishes under a key that the witnesses do not know, as somebody who has only cluster.yaml.</summary>
-    public static async Task<string> PublishAsStrangerAsync(DemoCluster demo, Topic topic, CancellationToken cancellationToken)
+    public static async Task<string> PublishWithUnknownKeyAsync(DemoCluster demo, Topic topic, CancellationToken cancellationToken)
     {
         string keyFile = Path.Combine(demo.Folder.Root, "stranger", "identity.key");
         using SecretBytes seed = new(KeyFile.SeedBytes);
         RandomNumberGenerator.Fill(seed.Span);
         KeyFile.Create(keyFile, seed.Span);
-        using Ed25519Signer stranger = new(seed.Span);
+        using Ed25519Signer unknown = new(seed.Span);
 
         // The stranger's own copy of cluster.yaml lets it publish; the witnesses have theirs.
         string liar = demo.File.Clients.Single(client => client.Name == DemoCluster.Liar).Key.ToString();
-        ClusterFile wishful = ClusterFile.Parse(demo.File.ToYaml().Replace(liar, stranger.PublicKey.ToString(), StringComparison.Ordinal), "the stranger's cluster.yaml");
+        ClusterFile wishful = ClusterFile.Parse(demo.File.ToYaml().Replace(liar, unknown.PublicKey.ToString(), StringComparison.Ordinal), "the stranger's cluster.yaml");
         await using Publisher publisher = await demo.ConnectAs(keyFile, cluster: wishful)
             .OpenPublisherAsync(topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero, AllowLossOnDispose = true }, cancellationToken);
         try
         {
             PublishTicket ticket = await publisher.SendAsync(new Message(Encoding.UTF8.GetBytes("a rate from nobody\n")), cancellationToken);
-            await ticket.Certified.WaitAsync(Limit, cancellationToken);
+            await ticket.Certified.WaitAsync(Limit, demo.Time, cancellationToken);
         }
         catch (PublishRefusedException refused)
         {

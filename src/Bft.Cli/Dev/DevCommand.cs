@@ -111,7 +111,7 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
                 Show)));
             await WaitAsync(Task.WhenAll(_witnesses.Select(witness => witness.Ready)));
             await WaitAsync(SetUpQueuesAsync(cluster));
-            DevOrderers orderers = new(folder, notice => Show(
+            DevOrderers orderers = new(folder, session.Time, notice => Show(
                 $"orderer {(notice.IsWarning ? $"warning[{Orders.OrdererProcess.Notice.Id}]: " : "")}{notice.Description}"));
             await WaitAsync(orderers.AddClientAsync(cluster, stopping));
             await RunClientsAsync(cluster, orderers);
@@ -148,7 +148,7 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
         await using BftClient forDashboard = Connect(cluster, DevFolder.Client, StatusHistory.AnswerTime);
         await using BftClient forGateway = Connect(cluster, DevFolder.Gateway, TimeSpan.FromSeconds(5));
         await using DashboardServer dashboard =
-            await DashboardServer.StartAsync(forDashboard, session.Get(Dashboard), allowsAnyLocalUser: true);
+            await DashboardServer.StartAsync(forDashboard, session.Time, session.Get(Dashboard), allowsAnyLocalUser: true);
         GatewayOptions options = OptionsOf(forGateway);
         DevService gateway = new("ready on", (log, stop) => GatewayHost.RunAsync(forGateway, options with { Log = log }, stop), Show);
         DevService ordering = new("", (_, stop) => orderers.RunAsync(forGateway, isFollowing: options.Amqp is not null, stop), Show);
@@ -211,15 +211,13 @@ internal sealed class DevCommand(Session session, ClusterFolder folder, Cancella
 
     private void Announce(ClusterFile cluster, Uri dashboard, GatewayOptions gateway, string? context)
     {
-        session.Event("ready", fields =>
-        {
-            fields.WriteString("file", folder.ClusterFilePath);
-            fields.WriteString("context", context);
-            fields.WriteString("dashboard", dashboard.ToString());
-            fields.WriteString("mqtt", $"{gateway.Mqtt}");
-            fields.WriteString("http", $"{gateway.Http}");
-            fields.WriteString("amqp", gateway.Amqp?.ToString());
-        });
+        session.Event(new ReadyEvent(
+            File: folder.ClusterFilePath,
+            Context: context,
+            Dashboard: dashboard.ToString(),
+            Mqtt: $"{gateway.Mqtt}",
+            Http: $"{gateway.Http}",
+            Amqp: gateway.Amqp?.ToString()));
         string where = context is null ? $" --cluster {Screen.Quoted(folder.Root)}" : "";
         string amqp = gateway.Amqp is null
             ? $"off, because cluster.yaml does not grant the topic {AmqpTopic}"

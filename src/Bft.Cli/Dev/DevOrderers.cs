@@ -7,7 +7,7 @@ using Bft.Storage;
 namespace Bft.Cli.Dev;
 
 /// <summary>Runs the clients of `bft dev` whose names begin with "orderer", each from when a topic first names it.</summary>
-internal sealed class DevOrderers(ClusterFolder folder, Action<OrdererNotice> show)
+internal sealed class DevOrderers(ClusterFolder folder, TimeProvider time, Action<OrdererNotice> show)
 {
     private const string Name = DirectoryEdit.OrdererName;
 
@@ -58,7 +58,7 @@ internal sealed class DevOrderers(ClusterFolder folder, Action<OrdererNotice> sh
                     }
                 }
 
-                await Task.Delay(Polling.PauseFor(TimeSpan.FromSeconds(1)), cancellationToken);
+                await Task.Delay(Polling.PauseFor(TimeSpan.FromSeconds(1), time), time, cancellationToken);
             }
         }
         finally

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Security.Cryptography;
-using System.Text.Json;
 using Bft.Cli.Clusters;
 using Bft.Cli.Help;
 using Bft.Cli.Output;
@@ -219,7 +218,7 @@ internal static class ClientCommand
         TextTable table = new("CLIENT", "KEY", ">WEIGHT", "RATES", "FROM");
         foreach (ClientEntry client in cluster.AllClients)
         {
-            session.Event("client", fields => Write(fields, cluster, client));
+            session.Event(EventOf(cluster, client, rights: null));
             table.Add(client.Name, client.Key.ToString()[..16], Amounts.Number(client.Weight),
                 EntryFields.RatesOf(client), EntryFields.SourceOf(cluster, client));
         }
@@ -233,33 +232,34 @@ internal static class ClientCommand
             ?? throw new DirectoryException($"There is no client '{session.Get(Name)}'. `bft client list` shows the names.");
         bool IsIn(IReadOnlyList<string> list) => list.Any(item => DirectoryNames.Means(item, client));
         DirectoryTopic[] topics = [.. EntryFields.TopicsOf(cluster).Select(one => one.Entry)];
-        (string Field, string Label, IEnumerable<string> Items)[] lists =
-        [
-            ("publish", "May publish", topics.Where(topic => IsIn(topic.Publishers)).Select(topic => topic.Name)),
-            ("read", "May read", topics.Where(topic => IsIn(topic.Readers)).Select(topic => topic.Name)),
-            ("groups", "Groups", cluster.Directory.Groups.Where(group => IsIn(group.Members)).Select(group => group.Name)),
-            ("retiredKeys", "Retired keys", (cluster.Directory.EntriesOf(client.Organisation)?.Entries ?? []).OfType<RetiredKey>()
-                .Where(old => old.Name == client.Name).Select(old => old.Key.ToString())),
-        ];
-        session.Event("client", fields =>
-        {
-            Write(fields, cluster, client);
-            Array.ForEach(lists, list => fields.WriteStrings(list.Field, list.Items));
-        });
+        IEnumerable<DirectoryEntry> entries = cluster.Directory.EntriesOf(client.Organisation)?.Entries ?? [];
+        ClientRightsJson rights = new(
+            Publish: topics.Where(topic => IsIn(topic.Publishers)).Select(topic => topic.Name),
+            Read: topics.Where(topic => IsIn(topic.Readers)).Select(topic => topic.Name),
+            Groups: cluster.Directory.Groups.Where(group => IsIn(group.Members)).Select(group => group.Name),
+            RetiredKeys: entries.OfType<RetiredKey>().Where(old => old.Name == client.Name).Select(old => old.Key.ToString()));
+        session.Event(EventOf(cluster, client, rights));
         session.Answer(TerminalText.Lines(
         [
-            $"Client: {client.Name} ({EntryFields.SourceOf(cluster, client)})", $"Key: {client.Key}", $"Weight: {client.Weight}",
+            $"Client: {client.Name} ({EntryFields.SourceOf(cluster, client)})",
+            $"Key: {client.Key}",
+            $"Weight: {client.Weight}",
             $"Rates: {EntryFields.RatesOf(client)}",
-            .. lists.Select(list => $"{list.Label}: {EntryFields.List(list.Items, "none")}"),
+            $"May publish: {EntryFields.List(rights.Publish, "none")}",
+            $"May read: {EntryFields.List(rights.Read, "none")}",
+            $"Groups: {EntryFields.List(rights.Groups, "none")}",
+            $"Retired keys: {EntryFields.List(rights.RetiredKeys, "none")}",
         ]));
     }
 
-    private static void Write(Utf8JsonWriter fields, ClusterFile cluster, ClientEntry client)
-    {
-        fields.WriteString("name", client.Name);
-        fields.WriteString("organisation", client.Organisation);
-        fields.WriteString("source", EntryFields.SourceOf(cluster, client));
-        fields.WriteBoolean("admin", cluster.Directory.ManagedBy(client.Key) is not null);
-        EntryFields.WriteClient(fields, client.Key, client.Weight, client.MessagesPerSecond, client.BytesPerSecond);
-    }
+    private static ClientEvent EventOf(ClusterFile cluster, ClientEntry client, ClientRightsJson? rights) => new(
+        Name: client.Name,
+        Organisation: client.Organisation,
+        Source: EntryFields.SourceOf(cluster, client),
+        Admin: cluster.Directory.ManagedBy(client.Key) is not null,
+        Key: client.Key.ToString(),
+        Weight: client.Weight,
+        MessagesPerSecond: client.MessagesPerSecond,
+        BytesPerSecond: client.BytesPerSecond,
+        Rights: rights);
 }

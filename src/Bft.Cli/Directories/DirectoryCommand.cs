@@ -105,7 +105,7 @@ internal static class DirectoryCommand
         foreach (DirectoryEntry entry in directory.EntriesOf(shown.Name)?.Entries.Where(
             entry => entry is not (Removal or CounterEntry)) ?? [])
         {
-            session.Event("entry", fields => EntryFields.Write(fields, entry));
+            session.Event(new EntryEvent("entry", EntryJson.Of(entry)));
         }
 
         session.Answer(TerminalText.Lines(DirectoryFileWriter.Write(directory, shown).TrimEnd().Split('\n')));
@@ -154,17 +154,12 @@ internal static class DirectoryCommand
         foreach (DirectoryEvent one in events.Where(one => one.Problem is not null || !session.Get(Ignored)))
         {
             string? signer = connection.Cluster.NameOf(one.Signer);
-            session.Event("record", fields =>
-            {
-                fields.WriteString("time", one.Time?.ToString("O", CultureInfo.InvariantCulture));
-                fields.WriteString("signer", signer);
-                fields.WriteString("signerKey", one.Signer.ToString());
-                fields.WriteString("ignored", one.Problem);
-                if (one.Entry is { } entry)
-                {
-                    EntryFields.Write(fields, entry);
-                }
-            });
+            session.Event(new RecordEvent(
+                Time: one.Time?.ToString("O", CultureInfo.InvariantCulture),
+                Signer: signer,
+                SignerKey: one.Signer.ToString(),
+                Ignored: one.Problem,
+                Entry: one.Entry is null ? null : EntryJson.Of(one.Entry)));
             table.Add(
                 one.Time?.ToString("yyyy-MM-dd HH:mm:ss", CultureInfo.InvariantCulture) ?? "",
                 signer ?? one.Signer.ToString()[..16],
@@ -181,7 +176,7 @@ internal static class DirectoryCommand
         IReadOnlyList<DirectoryEntry> lost = await DirectoryRun.ReadAsync(session, connection, connection.Client.Directory.FindLostAsync);
         foreach (DirectoryEntry entry in lost)
         {
-            session.Event("entry", fields => EntryFields.Write(fields, entry));
+            session.Event(new EntryEvent("entry", EntryJson.Of(entry)));
             table.Add(entry.Describe());
         }
 

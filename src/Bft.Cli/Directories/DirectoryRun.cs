@@ -107,7 +107,7 @@ internal static class DirectoryRun
         await using ProgressLine progress =
             new(session, () => $"The directory: {Counted.Batches(connection.Client.BatchesTransferred)} so far", false);
         Task<T> calling = call(stop.Token);
-        if (!await WaitAsync(calling, connection.Client, timeout))
+        if (!await WaitAsync(calling, connection.Client, timeout, session.Time))
         {
             await stop.CancelAsync();
         }
@@ -133,13 +133,13 @@ internal static class DirectoryRun
     }
 
     /// <summary>Returns false after the timeout. The changes of commands that have their turn first count as progress.</summary>
-    private static async Task<bool> WaitAsync(Task work, BftClient client, TimeSpan timeout)
+    private static async Task<bool> WaitAsync(Task work, BftClient client, TimeSpan timeout, TimeProvider time)
     {
         while (true)
         {
             OrganisationEntries? before = OwnEntriesOf(client);
             bool wasQueued = false;
-            bool hasEnded = await new BusyLine(timeout, client.Cluster.Committee).WaitAsync(work, Observe, TimeProvider.System);
+            bool hasEnded = await new BusyLine(timeout, client.Cluster.Committee).WaitAsync(work, Observe, time);
             if (hasEnded || !wasQueued || OwnEntriesOf(client) == before)
             {
                 return hasEnded;
@@ -179,25 +179,13 @@ internal static class DirectoryRun
         ClusterFile after = shortened is [] ? cluster : edit.Preview();
         RevokedRight[] revoked = [.. RevokedRight.By(edit)];
         (bool isDry, int witnesses) = (session.Get(DryRun), cluster.Committee.Size.Count);
-        session.Event("directoryChange", fields =>
-        {
-            fields.WriteBoolean("dryRun", isDry);
-            fields.WriteObjects("changes", result.Changes, entry => EntryFields.Write(fields, entry));
-            fields.WriteObjects("purged", result.Purged, topic =>
-            {
-                fields.WriteString("topic", topic.Topic.Name);
-                fields.WriteNumber("messages", topic.Messages);
-                fields.WriteNumber("bytes", topic.Bytes);
-            });
-            fields.WriteStrings("shortened", shortened.Select(topic => topic.Topic.Name));
-            fields.WriteNumbers("pendingWitnesses", result.Pending.Select(witness => witness.Value));
-            fields.WriteObjects("revoked", revoked, right =>
-            {
-                fields.WriteString("name", right.Name);
-                fields.WriteString("list", right.List);
-                fields.WriteString("entry", right.Entry);
-            });
-        });
+        session.Event(new DirectoryChangeEvent(
+            DryRun: isDry,
+            Changes: result.Changes.Select(EntryJson.Of),
+            Purged: result.Purged.Select(topic => new PurgedTopicJson(topic.Topic.Name, topic.Messages, topic.Bytes)),
+            Shortened: shortened.Select(topic => topic.Topic.Name),
+            PendingWitnesses: result.Pending.Select(witness => witness.Value),
+            Revoked: revoked));
         session.Say(TerminalText.Lines(
         [
             .. Some(result.Changes, entry => entry is TopicOrder order ? order.Describe(cluster.NameOf) : entry.Describe(), all: isDry),

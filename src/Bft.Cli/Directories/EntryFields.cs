@@ -1,69 +1,12 @@
-using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Configuration;
-using Bft.Crypto;
 using Bft.Protocol.Model;
 
 namespace Bft.Cli.Directories;
 
-/// <summary>Shows entries of the directory as JSON fields and as the cells of a table.</summary>
+/// <summary>Shows entries of the directory as the cells of a table.</summary>
 internal static class EntryFields
 {
-    public static void Write(Utf8JsonWriter fields, DirectoryEntry entry)
-    {
-        fields.WriteString("kind", JsonNamingPolicy.CamelCase.ConvertName(entry.Id.Kind.ToString()));
-        fields.WriteString("name", entry.Name);
-        fields.WriteBoolean("removed", entry is Removal);
-        switch (entry)
-        {
-            case DirectoryClient client:
-                WriteClient(fields, client.Key, client.Weight, client.MessagesPerSecond, client.BytesPerSecond);
-                break;
-            case RetiredKey retired:
-                fields.WriteString("key", retired.Key.ToString());
-                break;
-            case DirectoryTopic topic:
-                fields.WriteStrings("publish", topic.Publishers);
-                fields.WriteStrings("read", topic.Readers);
-                fields.WriteNumberOrNull("retainBytes", topic.RetainBytes);
-                fields.WriteNumberOrNull("retainAgeSeconds", (long?)topic.RetainAge?.TotalSeconds);
-                fields.WriteNumberOrNull("retainHistoryAgeSeconds", (long?)topic.RetainHistoryAge?.TotalSeconds);
-                break;
-            case DirectoryGroup group:
-                fields.WriteStrings("members", group.Members);
-                fields.WriteStrings("read", group.Readers);
-                break;
-            case TopicConsumers held:
-                fields.WriteStrings("untilDone", held.Consumers);
-                break;
-            case TopicSubjects taken:
-                fields.WriteStrings("subjects", taken.Subjects.Select(one => one.ToString()));
-                break;
-            case TopicOrder order:
-                fields.WriteString("order", order.OrderId.ToString());
-                fields.WriteStrings("orderers", order.Orderers.Select(key => key.ToString()));
-                break;
-            case OwnerAcceptance acceptance:
-                fields.WriteString("owner", acceptance.Owner);
-                fields.WriteBoolean("accepted", acceptance.IsAccepted);
-                break;
-            case TopicPromise promise:
-                fields.WriteNumberOrNull("appendOnlySeconds", (long?)promise.Promise.Age?.TotalSeconds);
-                break;
-            default:
-                break;
-        }
-    }
-
-    public static void WriteClient(
-        Utf8JsonWriter fields, PublicKey key, int weight, long? messagesPerSecond, long? bytesPerSecond)
-    {
-        fields.WriteString("key", key.ToString());
-        fields.WriteNumber("weight", weight);
-        fields.WriteNumberOrNull("messagesPerSecond", messagesPerSecond);
-        fields.WriteNumberOrNull("bytesPerSecond", bytesPerSecond);
-    }
-
     /// <summary>Returns the entries of cluster.yaml and of the directory.</summary>
     public static IEnumerable<(DirectoryTopic Entry, PolicySource Source)> TopicsOf(ClusterFile cluster) =>
         cluster.Topics.Select(listed => (cluster.Rules.Entries.EntryOf(listed), PolicySource.File))

@@ -83,21 +83,17 @@ internal static class GroupEntryCommands
             DirectoryGroup? added = cluster.Directory.GroupOf(name);
             if (added is not null)
             {
-                session.Event("groupEntry", fields => EntryFields.Write(fields, added));
+                session.Event(new EntryEvent("groupEntry", EntryJson.Of(added)));
             }
 
             bool isActive = active.TryGetValue(name, out DateTimeOffset last);
             if (isActive)
             {
-                session.Event("activeGroup", fields =>
-                {
-                    fields.WriteString("name", name);
-                    fields.WriteString("lastActivity", last.UtcDateTime);
-                });
+                session.Event(new ActiveGroupEvent(name, last.UtcDateTime));
             }
 
             IReadOnlyList<string> members = added?.Members ?? cluster.RulesOf(new Topic(BuiltInTopics.Progress + name)).Entry?.Publishers ?? [];
-            string record = isActive ? $"{Amounts.Age(last)} ago"
+            string record = isActive ? $"{Amounts.Age(last, session.Now)} ago"
                 : cluster.RulesOf(new Topic(BuiltInTopics.Progress + name)).MayList(connection.Client.Identity) ? "none"
                 : "not readable";
             table.Add(name, EntryFields.List(members), added is null ? "" : EntryFields.List(added.Readers), record);

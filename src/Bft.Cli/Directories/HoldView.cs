@@ -1,3 +1,4 @@
+using Bft.Cli.Directories;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Protocol.Model;
@@ -16,23 +17,17 @@ internal static class HoldView
 
         foreach (ConsumerHold hold in await client.GetHoldsAsync(topic, session.Interrupted))
         {
-            session.Answer($"{TextOf(hold)}.");
-            session.Event("hold", fields =>
-            {
-                fields.WriteString("topic", topic.Name);
-                fields.WriteString("consumer", hold.Consumer);
-                fields.WriteNumber("messages", hold.Messages);
-                fields.WriteNumber("bytes", hold.Bytes);
-                fields.WriteNumber("copiedBytes", hold.CopiedBytes);
-                fields.WriteString("oldest", hold.Oldest?.UtcDateTime.ToString("O"));
-            });
+            session.Answer($"{TextOf(hold, session.Now)}.");
+            session.Event(new HoldEvent(
+                topic.Name, hold.Consumer, hold.Messages, hold.Bytes, hold.CopiedBytes, hold.Oldest?.UtcDateTime.ToString("O")));
         }
     }
 
-    public static string TextOf(ConsumerHold hold) =>
-        hold.CopiedBytes > 0 ? $"{InTopic(hold)}, apart from {Amounts.Size(hold.CopiedBytes)} of copies of older messages" : InTopic(hold);
+    public static string TextOf(ConsumerHold hold, DateTimeOffset now) => hold.CopiedBytes > 0
+        ? $"{InTopic(hold, now)}, apart from {Amounts.Size(hold.CopiedBytes)} of copies of older messages"
+        : InTopic(hold, now);
 
-    private static string InTopic(ConsumerHold hold) => hold.Oldest is { } oldest
-        ? $"{hold.Consumer} holds {Amounts.Size(hold.Bytes)} in {Counted.Messages(hold.Messages)}, the oldest from {Amounts.Age(oldest)} ago"
+    private static string InTopic(ConsumerHold hold, DateTimeOffset now) => hold.Oldest is { } oldest
+        ? $"{hold.Consumer} holds {Amounts.Size(hold.Bytes)} in {Counted.Messages(hold.Messages)}, the oldest from {Amounts.Age(oldest, now)} ago"
         : $"{hold.Consumer} holds nothing";
 }

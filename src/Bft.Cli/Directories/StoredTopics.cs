@@ -68,7 +68,7 @@ internal static class StoredTopics
         if (after is not null)
         {
             session.Note($"There are more topics. Continue with --after {Screen.Quoted(after)}, or use --all.");
-            session.Event("more", fields => fields.WriteString("after", after));
+            session.Event(new MoreTopicsEvent(after));
         }
 
         if (listed > 0 && !session.IsJson)
@@ -81,16 +81,14 @@ internal static class StoredTopics
     {
         table.Add(
             topic.Topic.Name, Amounts.Number(topic.Publishers), Amounts.Number(topic.Streams), Amounts.Number(topic.Messages, topic.IsEstimate),
-            Amounts.Size(topic.Bytes), $"{Amounts.Age(topic.LastActivity)} ago");
-        session.Event("topic", fields =>
-        {
-            fields.WriteString("topic", topic.Topic.Name);
-            fields.WriteNumber("publishers", topic.Publishers);
-            fields.WriteNumber("streams", topic.Streams);
-            fields.WriteNumber("messages", topic.Messages);
-            fields.WriteNumber("bytes", topic.Bytes);
-            fields.WriteString("lastActivity", topic.LastActivity.UtcDateTime);
-            fields.WriteBoolean("estimated", topic.IsEstimate);
-        });
+            Amounts.Size(topic.Bytes), $"{Amounts.Age(topic.LastActivity, session.Now)} ago");
+        session.Event(new TopicEvent(
+            Topic: topic.Topic.Name,
+            Publishers: topic.Publishers,
+            Streams: topic.Streams,
+            Messages: topic.Messages,
+            Bytes: topic.Bytes,
+            LastActivity: topic.LastActivity.UtcDateTime,
+            Estimated: topic.IsEstimate));
     }
 }

@@ -258,7 +258,7 @@ internal static class TopicCommand
                 continue;
             }
 
-            Write(session, topic, source, cluster, new Topic(topic.Name));
+            session.Event(EventOf(topic, source, cluster, new Topic(topic.Name)));
             table.Add(topic.Name, EntryFields.List(topic.Publishers), EntryFields.List(topic.Readers),
                 EntryFields.RetentionOf(topic, cluster, new Topic(topic.Name)), EntryFields.NameOf(source));
         }
@@ -274,7 +274,7 @@ internal static class TopicCommand
         TopicRules rules = cluster.RulesOf(name);
         DirectoryTopic topic = rules.Entry
             ?? throw new DirectoryException($"No entry applies to the topic '{name}', so nobody may use it.");
-        Write(session, topic, rules.Source, cluster, name);
+        session.Event(EventOf(topic, rules.Source, cluster, name));
         session.Answer(TerminalText.Lines(
         [
             $"Entry: {topic.Name} ({EntryFields.NameOf(rules.Source)})", $"Owner: {cluster.Directory.OwnerOf(name)?.Name ?? "none"}",
@@ -295,18 +295,18 @@ internal static class TopicCommand
         }
     }
 
-    private static void Write(Session session, DirectoryTopic topic, PolicySource source, ClusterFile cluster, Topic name) =>
-        session.Event("topicEntry", fields =>
-        {
-            AppendOnlyPromise? promise = cluster.PromiseOf(name);
-            EntryFields.Write(fields, topic);
-            fields.WriteString("source", EntryFields.NameOf(source));
-            fields.WriteBoolean("appendOnly", promise is not null);
-            fields.WriteNumberOrNull("appendOnlySeconds", (long?)promise?.Age?.TotalSeconds);
-            fields.WriteStrings("untilDone", cluster.PolicyFor(name)?.UntilDone ?? []);
-            fields.WriteStrings("subjects", cluster.RulesOf(name).Subjects.Select(one => one.ToString()));
-            fields.WriteString("order", cluster.OrderOf(name)?.ToString());
-        });
+    private static TopicEntryEvent EventOf(DirectoryTopic topic, PolicySource source, ClusterFile cluster, Topic name)
+    {
+        AppendOnlyPromise? promise = cluster.PromiseOf(name);
+        return new TopicEntryEvent(
+            Entry: EntryJson.Of(topic),
+            Source: EntryFields.NameOf(source),
+            AppendOnly: promise is not null,
+            AppendOnlySeconds: (long?)promise?.Age?.TotalSeconds,
+            UntilDone: cluster.PolicyFor(name)?.UntilDone ?? [],
+            Subjects: cluster.RulesOf(name).Subjects.Select(one => one.ToString()),
+            Order: cluster.OrderOf(name)?.ToString());
+    }
 
     private static Topic TopicOf(Session session)
     {

@@ -12,9 +12,9 @@ internal sealed class AppendedFile : IRecordOutput
 
     /// <summary>Opens the file, and removes what a crash left of an unfinished write.</summary>
     /// <param name="path">The file, as the user named it.</param>
-    /// <param name="holdsLines">Whether each record is a line.</param>
+    /// <param name="hasLines">Whether each record is a line.</param>
     /// <exception cref="CommandException">The file cannot be opened, or another run is writing it.</exception>
-    public AppendedFile(string path, bool holdsLines)
+    public AppendedFile(string path, bool hasLines)
     {
         _path = path;
         try
@@ -23,7 +23,7 @@ internal sealed class AppendedFile : IRecordOutput
             if (_file.IsOrdinary)
             {
                 _marker = TryOpenMarker(_file.Sibling(".", ".bft-append"));
-                Repair(holdsLines);
+                Repair(hasLines);
             }
         }
         catch (Exception error) when (FileProblem.Is(error))
@@ -117,7 +117,7 @@ internal sealed class AppendedFile : IRecordOutput
         }
     }
 
-    private void Repair(bool holdsLines)
+    private void Repair(bool hasLines)
     {
         long length = _file.Length;
         if (length == 0 || TryOpenToRead() is not { } opened)
@@ -126,13 +126,13 @@ internal sealed class AppendedFile : IRecordOutput
         }
 
         using FileStream content = opened;
-        if ((_marker?.FindUnfinished(content) ?? (holdsLines ? LastLine.FindCutEvent(content) : null)) is { } start)
+        if ((_marker?.FindUnfinished(content) ?? (hasLines ? LastLine.FindTruncatedEvent(content) : null)) is { } start)
         {
             _file.Truncate(start);
             _file.Flush();
             RemovedBytes = length - start;
         }
-        else if (holdsLines && !LastLine.IsEnded(content))
+        else if (hasLines && !LastLine.IsEnded(content))
         {
             // The line may be somebody else's, so it stays. The next message must not be joined to it.
             _file.Append("\n"u8, flush: true);

@@ -18,7 +18,7 @@ internal static class LastLine
     }
 
     /// <summary>Returns where the last line starts, if it is an incomplete event of --json. Otherwise returns null.</summary>
-    public static long? FindCutEvent(Stream file)
+    public static long? FindTruncatedEvent(Stream file)
     {
         for (long size = 4096; size <= EventBytesMax; size *= 2)
         {
@@ -29,14 +29,14 @@ internal static class LastLine
             if (feed >= 0 || tail.Length == file.Length)
             {
                 ReadOnlySpan<byte> line = tail.AsSpan(feed + 1);
-                return IsCutEvent(line) ? file.Length - line.Length : null;
+                return IsTruncatedEvent(line) ? file.Length - line.Length : null;
             }
         }
 
         return null;
     }
 
-    private static bool IsCutEvent(ReadOnlySpan<byte> line)
+    private static bool IsTruncatedEvent(ReadOnlySpan<byte> line)
     {
         if (line.IsEmpty || line.CommonPrefixLength(EventStart) < Math.Min(line.Length, EventStart.Length))
         {

@@ -220,7 +220,7 @@ internal static class GatewayCommand
 
     private static Topic Granted(Connection connection, string name) =>
         connection.Topic(name) is var topic
-            && connection.MayHold(cluster => cluster.MayPublish(topic, connection.Client.Identity))
+            && connection.MayBeTrue(cluster => cluster.MayPublish(topic, connection.Client.Identity))
             ? topic
             : connection.ReadableTopic(name);
 
@@ -277,7 +277,7 @@ internal static class GatewayCommand
             ? throw new CommandException(ExitCode.Usage, "the password is empty. Write it as one line on standard input.")
             : PasswordHash.Of(Encoding.UTF8.GetBytes(password), iterations).ToString();
         session.Answer(hash);
-        session.Event("password", fields => fields.WriteString("hash", hash));
+        session.Event(new PasswordEvent(hash));
     }
 
     /// <summary>Unlike the console's reader, this one knows a byte-order mark.</summary>

@@ -151,7 +151,7 @@ internal static class DeadCommand
     {
         foreach (DeadLetter letter in result.Handled)
         {
-            session.Event(outcome, fields => DeadLetterView.WriteName(fields, group, letter));
+            session.Event(new DeadLetterHandledEvent(outcome, DeadLetterNameJson.Of(group, letter)));
         }
 
         if (result.Handled.Count > 0)

@@ -1,5 +1,4 @@
 using System.Text;
-using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
 using Bft.Messaging;
@@ -23,21 +22,13 @@ internal static class DeadLetterView
         ?? (details.IsLarge ? "The job is a large message, which only a worker or `bft subscribe` assembles."
             : "The job cannot be read from its topic, and the letter has no copy.");
 
-    public static void WriteName(Utf8JsonWriter fields, string group, DeadLetter letter)
-    {
-        fields.WriteString("group", group);
-        fields.WriteString("id", letter.Id);
-        fields.WriteString("topic", letter.Topic.Name);
-        MessageJson.WritePosition(fields, letter.JobPosition);
-    }
-
     public static void ShowList(Session session, string group, IReadOnlyList<DeadLetter> letters)
     {
         TextTable table = new("Id", "Topic", "Sender", ">Deliveries", "Job", "Reason");
         foreach (DeadLetter letter in letters)
         {
             table.Add(letter.Id, letter.Topic.Name, SenderOf(letter), Amounts.Number(letter.Deliveries), PreviewOf(letter), ReasonOf(letter));
-            session.Event("deadLetter", fields => Write(fields, group, letter));
+            session.Event(EventOf(group, letter, details: null));
         }
 
         table.Show(session, $"The group '{group}' has no dead letters.");
@@ -61,30 +52,20 @@ internal static class DeadLetterView
             session.Answer(TerminalText.Lines(["", .. PayloadText.WithLineEnds(job.Payload.Span).ReplaceLineEndings("\n").TrimEnd('\n').Split('\n')]));
         }
 
-        session.Event("deadLetter", fields =>
-        {
-            Write(fields, group, letter);
-            fields.WriteString("notRetryable", details.WhyNotRetryable);
-            fields.WriteBoolean("large", details.IsLarge);
-            if (job is not null)
-            {
-                fields.WriteStartObject("job");
-                MessageJson.Write(fields, job);
-                fields.WriteEndObject();
-            }
-        });
+        DeadLetterDetailsJson more = new(details.WhyNotRetryable, details.IsLarge, job is null ? null : new ContentJson(job));
+        session.Event(EventOf(group, letter, more));
     }
 
     private static string TextOf(MessageHeader header) => $"{header.Name}: {PayloadText.AsLine(header.Value.Span)}";
 
-    private static void Write(Utf8JsonWriter fields, string group, DeadLetter letter)
-    {
-        WriteName(fields, group, letter);
-        MessageJson.WritePublisher(fields, letter.Sender, letter.SenderName);
-        fields.WriteNumber("deliveries", letter.Deliveries);
-        fields.WriteString("reason", letter.Reason);
-        fields.WriteString("preview", Encoding.UTF8.GetString(letter.Preview.Span));
-        fields.WriteString("letter", letter.Position.ToString());
-        fields.WriteBoolean("fromMember", letter.IsFromMember);
-    }
+    private static DeadLetterEvent EventOf(string group, DeadLetter letter, DeadLetterDetailsJson? details) => new(
+        Subject: DeadLetterNameJson.Of(group, letter),
+        Publisher: letter.Sender.ToString(),
+        Name: letter.SenderName,
+        Deliveries: letter.Deliveries,
+        Reason: letter.Reason,
+        Preview: Encoding.UTF8.GetString(letter.Preview.Span),
+        Letter: letter.Position.ToString(),
+        FromMember: letter.IsFromMember,
+        Details: details);
 }

@@ -41,7 +41,7 @@ internal static class GroupResetCommand
     private static async Task RunAsync(Session session, GroupConnection group)
     {
         (string topic, string to) = (group.Connection.ReadableTopic(session.Get(Topic)).Name, session.Get(From));
-        DateTimeOffset? time = to is StartOptions.Earliest or StartOptions.Latest ? null : TimeOf(to);
+        DateTimeOffset? time = to is StartOptions.Earliest or StartOptions.Latest ? null : TimeOf(to, session.Now);
         GroupReset reset = await group.ReadAsync(stop => time is { } since
             ? group.Admin.PlanResetToTimeAsync(topic, since, stop)
             : group.Admin.PlanResetAsync(topic, to is StartOptions.Latest ? StartFrom.Latest : StartFrom.Earliest, stop));
@@ -71,20 +71,18 @@ internal static class GroupResetCommand
         }
 
         session.Say(session.Get(DryRun) ? "Nothing was changed." : $"✓ The group '{group.Admin.Group}' is reset in topic '{topic}'.");
-        session.Event("groupReset", fields =>
-        {
-            fields.WriteString("group", group.Admin.Group);
-            fields.WriteString("topic", topic);
-            fields.WriteBoolean("applied", !session.Get(DryRun));
-            fields.WriteNumber("repeated", reset.Repeated);
-            fields.WriteNumber("skipped", reset.Skipped);
-            fields.WriteNumber("open", reset.Open);
-            fields.WriteBoolean("estimated", !reset.IsExact);
-            fields.WriteBoolean("progressLost", reset.IsProgressLost);
-        });
+        session.Event(new GroupResetEvent(
+            Group: group.Admin.Group,
+            Topic: topic,
+            Applied: !session.Get(DryRun),
+            Repeated: reset.Repeated,
+            Skipped: reset.Skipped,
+            Open: reset.Open,
+            Estimated: !reset.IsExact,
+            ProgressLost: reset.IsProgressLost));
     }
 
-    private static DateTimeOffset TimeOf(string text) => text.Any(char.IsAsciiDigit)
-        ? StartOptions.TimeOf(text, DateTimeOffset.UtcNow, "--from")
+    private static DateTimeOffset TimeOf(string text, DateTimeOffset now) => text.Any(char.IsAsciiDigit)
+        ? StartOptions.TimeOf(text, now, "--from")
         : throw new CommandException(ExitCode.Usage, $"--from takes earliest, latest, a time such as 1h, or a date, but got '{text}'.");
 }

@@ -40,16 +40,16 @@ internal static class GroupShowCommand
             topics.Add(topic.IsProgressLost ? [topic.Topic.Name, "progress lost", "", "", "", dead] :
             [
                 topic.Topic.Name, Amounts.Number(topic.Open, !topic.IsExact), Amounts.Number(topic.Running),
-                Amounts.Number(topic.Delayed, !topic.IsExact), topic.Oldest is { } oldest ? $"{Amounts.Age(oldest)} ago" : "", dead,
+                Amounts.Number(topic.Delayed, !topic.IsExact), topic.Oldest is { } oldest ? $"{Amounts.Age(oldest, session.Now)} ago" : "", dead,
             ]);
             foreach (GroupMember member in topic.Members)
             {
                 members.Add(
                     NameOf(member), member.Stream.ToString()[..8], topic.Topic.Name, StateOf(member),
-                    $"{Amounts.Age(member.LastHeard)} ago", Amounts.Number(member.Partitions), Amounts.Number(member.Jobs));
+                    $"{Amounts.Age(member.LastHeard, session.Now)} ago", Amounts.Number(member.Partitions), Amounts.Number(member.Jobs));
             }
 
-            WriteJson(session, group.Admin.Group, topic);
+            session.Event(EventOf(group.Admin.Group, topic));
         }
 
         topics.Show(session, $"The group '{group.Admin.Group}' has worked on no topic that has messages and that this identity may read.");
@@ -90,26 +90,22 @@ internal static class GroupShowCommand
         }
     }
 
-    private static void WriteJson(Session session, string group, GroupTopicStatus topic) => session.Event("group", fields =>
-    {
-        fields.WriteString("group", group);
-        fields.WriteString("topic", topic.Topic.Name);
-        fields.WriteBoolean("progressLost", topic.IsProgressLost);
-        fields.WriteNumberOrNull("open", topic.IsProgressLost ? null : topic.Open);
-        fields.WriteNumberOrNull("running", topic.IsProgressLost ? null : topic.Running);
-        fields.WriteNumberOrNull("delayed", topic.IsProgressLost ? null : topic.Delayed);
-        fields.WriteString("oldest", topic.Oldest?.UtcDateTime.ToString("O"));
-        fields.WriteNumberOrNull("deadLetters", topic.DeadLetters);
-        fields.WriteBoolean("estimated", !topic.IsExact);
-        fields.WriteObjects("members", topic.Members, member =>
-        {
-            MessageJson.WritePublisher(fields, member.Key, member.Name);
-            fields.WriteString("stream", member.Stream.ToString());
-            fields.WriteString("state", StateOf(member));
-            fields.WriteString("lastHeard", member.LastHeard.UtcDateTime);
-            fields.WriteNumber("partitions", member.Partitions);
-            fields.WriteNumber("jobs", member.Jobs);
-            fields.WriteBoolean("oldVersion", false); // The names of JSON fields are stable.
-        });
-    });
+    private static GroupEvent EventOf(string group, GroupTopicStatus topic) => new(
+        Group: group,
+        Topic: topic.Topic.Name,
+        ProgressLost: topic.IsProgressLost,
+        Open: topic.IsProgressLost ? null : topic.Open,
+        Running: topic.IsProgressLost ? null : topic.Running,
+        Delayed: topic.IsProgressLost ? null : topic.Delayed,
+        Oldest: topic.Oldest?.UtcDateTime.ToString("O"),
+        DeadLetters: topic.DeadLetters,
+        Estimated: !topic.IsExact,
+        Members: topic.Members.Select(member => new GroupMemberJson(
+            Publisher: member.Key.ToString(),
+            Name: member.Name,
+            Stream: member.Stream.ToString(),
+            State: StateOf(member),
+            LastHeard: member.LastHeard.UtcDateTime,
+            Partitions: member.Partitions,
+            Jobs: member.Jobs)));
 }

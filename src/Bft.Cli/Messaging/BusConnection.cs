@@ -28,9 +28,9 @@ internal static class BusConnection
     public static async Task<T> CallAsync<T>(
         Session session, Connection connection, TimeSpan? timeout, Func<CancellationToken, Task<T>> call, string what, string outcome)
     {
-        await using Patience patience = new(connection.Watch, timeout, TimeSpan.FromMinutes(1), () => true, what, session.Interrupted);
-        Task<T> calling = call(patience.Token);
-        await patience.ExplainingAsync(calling, () => outcome);
+        await using IdleTimeout idleTimeout = new(connection.Watch, timeout, TimeSpan.FromMinutes(1), () => true, what, session.Interrupted);
+        Task<T> calling = call(idleTimeout.Token);
+        await idleTimeout.ExplainingAsync(calling, () => outcome);
         return await calling;
     }
 

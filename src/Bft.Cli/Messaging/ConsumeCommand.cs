@@ -156,7 +156,7 @@ internal static class ConsumeCommand
     {
         string usual = $"dead/{options.Group ?? options.Name}";
         return Protocol.Model.Topic.WhyIllegal(usual) is not null
-            || connection.MayHold(cluster => cluster.MayPublish(new Topic(usual), connection.Client.Identity))
+            || connection.MayBeTrue(cluster => cluster.MayPublish(new Topic(usual), connection.Client.Identity))
             ? usual
             : options.DeadLetterTopicFor(connection.Client).Name;
     }

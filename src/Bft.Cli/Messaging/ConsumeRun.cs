@@ -21,13 +21,13 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
 
     public async Task RunAsync(Connection connection, MessageBus bus, Topic topic)
     {
-        await using Patience patience = new(
+        await using IdleTimeout idleTimeout = new(
             connection.Watch, session.Get(TimeoutOption), null, () => Volatile.Read(ref _busy) == 0, "no job arrived", session.Interrupted)
         {
             IsReplica = true,
             IsUnwanted = () => exec is null && Volatile.Read(ref _busy) == 0 && StandardOutput.IsUnread,
         };
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(patience.Token);
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(idleTimeout.Token);
 
         // The command is killed when its time is over, so the consumer needs no timer of its own.
         ConsumeOptions consuming = options with
@@ -36,24 +36,24 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
             StopAfter = session.Get(MessageLoop.Count),
             OnDeadLetter = (job, reason) =>
             {
-                patience.OnProgress();
+                idleTimeout.OnProgress();
                 ReportDeadLetter(
                     job, reason, options.DeadLetterTopic ?? $"dead/{connection.Cluster.GroupNamed(options.Group!, connection.Client.Identity)}");
             },
         };
-        await patience.ExplainingAsync(
-            bus.ConsumeAsync(topic.Name, (job, _) => WorkAsync(job, patience, ended), consuming, ended.Token),
+        await idleTimeout.ExplainingAsync(
+            bus.ConsumeAsync(topic.Name, (job, _) => WorkAsync(job, idleTimeout, ended), consuming, ended.Token),
             () => $"Acknowledged {Counted.Messages(_acknowledged)} so far.");
         CommandException.ThrowIf(_failed.Count > 0, $"{Counted.Jobs(_failed.Count)} failed.", ExitCode.WorkFailed);
     }
 
-    private async Task WorkAsync(Job job, Patience patience, CancellationTokenSource ended)
+    private async Task WorkAsync(Job job, IdleTimeout idleTimeout, CancellationTokenSource ended)
     {
         try
         {
             Interlocked.Increment(ref _busy);
             await HandleAsync(job, ended.Token);
-            patience.OnProgress();
+            idleTimeout.OnProgress();
             Interlocked.Decrement(ref _busy);
         }
         catch (Exception error) when (error is not WorkerSetupException)
@@ -102,11 +102,11 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
     /// <summary>Returns why the job has failed, or null.</summary>
     private async Task<string?> RunCommandAsync(string command, Job job, CancellationToken stop)
     {
-        using CancellationTokenSource kill = new();
+        using CancellationTokenSource kill = session.Time.StartTimeout(Timeout.InfiniteTimeSpan, CancellationToken.None);
         await using CancellationTokenRegistration draining = stop.Register(() => kill.CancelAfter(drain));
         HandlerResult result = await (session.IsJson
-            ? Handler.RunToErrorAsync(command, job, options.AckWait, kill.Token)
-            : Handler.RunAsync(command, job, options.AckWait, read: null, kill.Token));
+            ? Handler.RunToErrorAsync(command, job, options.AckWait, session.Time, kill.Token)
+            : Handler.RunAsync(command, job, options.AckWait, session.Time, read: null, kill.Token));
         if (result.Failure is not null)
         {
             // The signal or the closed output may have made the command fail, and that is not the job's fault.
@@ -148,24 +148,8 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
                 session.Note($"{sentence} {reason}");
             }
 
-            session.Event(kind, fields =>
-            {
-                MessageJson.WritePosition(fields, job);
-                if (deliveries is { } count)
-                {
-                    fields.WriteNumber("deliveries", count);
-                }
-
-                if (reason is not null)
-                {
-                    fields.WriteString("reason", reason);
-                }
-
-                if (retrySeconds is { } seconds)
-                {
-                    fields.WriteNumber("retrySeconds", seconds);
-                }
-            });
+            session.Event(new JobOutcomeEvent(
+                kind, job.Stream.ToString(), job.Sequence.Value, job.Index, deliveries, reason, retrySeconds));
         }
     }
 }

@@ -30,6 +30,6 @@ internal static class EncryptionKeyCommand
         string key = Convert.ToHexStringLower(await BusConnection.CertifyAsync(
             session, connection, session.Get(PublishOptions.Timeout), token => bus.PublishEncryptionKeyAsync(session.Get(Rotate), token)));
         session.Say($"✓ Others can now encrypt for {connection.IdentityName}. The public key is {key}.");
-        session.Event("encryptionKey", fields => fields.WriteString("key", key));
+        session.Event(new EncryptionKeyEvent(key));
     }
 }

@@ -25,16 +25,16 @@ internal static class Handler
     /// <param name="command">The shell command.</param>
     /// <param name="message">Its input.</param>
     /// <param name="timeout">Its time.</param>
+    /// <param name="time">Measures that.</param>
     /// <param name="read">Takes its output, or is null to leave that on standard output. A failure ends the command.</param>
     /// <param name="cancellationToken">Kills the command, and is not a failure of it.</param>
     /// <exception cref="CommandException">The shell could not be started.</exception>
     /// <exception cref="WorkerSetupException">A program of the command is missing, so it would fail for every message.</exception>
     public static async Task<HandlerResult> RunAsync(
-        string command, ReceivedMessage message, TimeSpan timeout, Func<Stream, CancellationToken, Task<HandlerResult>>? read,
-        CancellationToken cancellationToken)
+        string command, ReceivedMessage message, TimeSpan timeout, TimeProvider time,
+        Func<Stream, CancellationToken, Task<HandlerResult>>? read, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(timeout);
+        using CancellationTokenSource limit = time.StartTimeout(timeout, cancellationToken);
         using Process process = Start(command, message, readsOutput: read is not null);
         try
         {
@@ -47,7 +47,7 @@ internal static class Handler
 
             // If this process was paused, the command may have ended in time although the timer fires first.
             await process.WaitForExitAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!process.HasExited && !await HadSucceededWhenKilledAsync(process, cancellationToken))
+            if (!process.HasExited && !await HadSucceededWhenKilledAsync(process, time, cancellationToken))
             {
                 throw new OperationCanceledException(limit.Token);
             }
@@ -58,7 +58,7 @@ internal static class Handler
             }
 
             // Ctrl-C and systemd signal the command too, and its end may be seen first. That is no failure of the message.
-            await Task.Delay(process.ExitCode is 130 or 131 or 143 ? 2000 : 50, cancellationToken);
+            await Task.Delay(TimeSpan.FromMilliseconds(process.ExitCode is 130 or 131 or 143 ? 2000 : 50), time, cancellationToken);
             return ExecCheck.AfterFailure(command, process.ExitCode) is { } problem
                 ? throw new WorkerSetupException($"the command of --exec cannot run, because {problem} The message will come again.")
                 : result with { Failure = $"The command exited with code {process.ExitCode}." };
@@ -79,11 +79,11 @@ internal static class Handler
     /// <summary>Runs the command with its output copied to standard error.</summary>
     /// <inheritdoc cref="RunAsync"/>
     public static async Task<HandlerResult> RunToErrorAsync(
-        string command, ReceivedMessage message, TimeSpan timeout, CancellationToken cancellationToken)
+        string command, ReceivedMessage message, TimeSpan timeout, TimeProvider time, CancellationToken cancellationToken)
     {
         Task copying = Task.CompletedTask;
-        HandlerResult result = await RunAsync(command, message, timeout, BeginCopying, cancellationToken);
-        await copying.WaitAsync(LastOutputTimeout, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        HandlerResult result = await RunAsync(command, message, timeout, time, BeginCopying, cancellationToken);
+        await copying.WaitAsync(LastOutputTimeout, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return result;
 
         Task<HandlerResult> BeginCopying(Stream output, CancellationToken _)
@@ -94,10 +94,10 @@ internal static class Handler
     }
 
     /// <summary>The runtime learns of a child's end on another thread, so only the exit code shows whether it still ran.</summary>
-    private static async Task<bool> HadSucceededWhenKilledAsync(Process process, CancellationToken cancellationToken)
+    private static async Task<bool> HadSucceededWhenKilledAsync(Process process, TimeProvider time, CancellationToken cancellationToken)
     {
         process.Kill(entireProcessTree: true);
-        await process.WaitForExitAsync(cancellationToken).WaitAsync(KillTimeout, cancellationToken)
+        await process.WaitForExitAsync(cancellationToken).WaitAsync(KillTimeout, time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return process is { HasExited: true, ExitCode: 0 };
     }

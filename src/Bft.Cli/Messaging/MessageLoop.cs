@@ -20,20 +20,20 @@ internal static class MessageLoop
     {
         long handled = 0;
         bool isBusy = false;
-        await using Patience patience = new(
+        await using IdleTimeout idleTimeout = new(
             connection.Watch, session.Get(Timeout), null, () => !Volatile.Read(ref isBusy), "no message arrived", session.Interrupted)
         {
             IsUnwanted = () => onlyPrints && !Volatile.Read(ref isBusy) && StandardOutput.IsUnread,
         };
-        await patience.ExplainingAsync(LoopAsync(), () => $"Handled {Counted.Messages(handled)} so far.");
+        await idleTimeout.ExplainingAsync(LoopAsync(), () => $"Handled {Counted.Messages(handled)} so far.");
 
         async Task LoopAsync()
         {
-            await foreach (ReceivedMessage message in read(patience.Token))
+            await foreach (ReceivedMessage message in read(idleTimeout.Token))
             {
                 Volatile.Write(ref isBusy, true);
                 await handle(message);
-                patience.OnProgress();
+                idleTimeout.OnProgress();
                 Volatile.Write(ref isBusy, false);
                 if (++handled == session.Get(Count))
                 {

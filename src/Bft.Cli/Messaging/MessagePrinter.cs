@@ -66,7 +66,19 @@ internal sealed class MessagePrinter(MessageFormat format, bool isDurable, Cance
     {
         using MemoryStream line = new();
         using JsonLines json = new(line);
-        json.Write(kind, fields => MessageJson.WriteReceived(fields, message));
+        json.Write(new MessageEvent(
+            Event: kind,
+            Publisher: message.Sender.ToString(),
+            Name: message.SenderName,
+            Stream: message.Position.Stream.ToString(),
+            Sequence: message.Position.Sequence.Value,
+            Position: message.Position.Index,
+            OrderPosition: null,
+            Redelivery: message.IsRedelivery,
+            PossibleRepeat: null,
+            Deliveries: (message as Job)?.DeliveryCount,
+            Error: null,
+            Content: new ContentJson(message)));
         return line.ToArray();
     }
 }

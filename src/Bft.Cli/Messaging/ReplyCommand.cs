@@ -59,7 +59,7 @@ internal static class ReplyCommand
         await MessageLoop.RunAsync(session, connection, onlyPrints: false, token => bus.ServeAsync(topic, options, token), async request =>
         {
             HandlerResult result = request.Error is { } error ? new([], error.Description) : await Handler.RunAsync(
-                session.Get(Exec), request, session.Get(ExecTimeout) ?? ExecTimeoutDefault,
+                session.Get(Exec), request, session.Get(ExecTimeout) ?? ExecTimeoutDefault, session.Time,
                 (output, token) => ReadAnswerAsync(output, OneMessage.PayloadBytesMax(connection), token), session.Interrupted);
             await (result.Failure is { } failure
                 ? request.ReplyWithFailureAsync(failure, session.Interrupted)
@@ -75,12 +75,7 @@ internal static class ReplyCommand
             }
 
             session.Say($"Answered {MessagePrinter.SenderOf(request)}.{(result.Failure is null ? "" : " " + result.Failure)}");
-            session.Event("answered", fields =>
-            {
-                fields.WriteString("name", request.SenderName);
-                fields.WriteString("id", request.Envelope.Id);
-                fields.WriteBoolean("failed", result.Failure is not null);
-            });
+            session.Event(new AnsweredEvent(request.SenderName, request.Envelope.Id, Failed: result.Failure is not null));
         });
         CommandException.ThrowIf(failed > 0, $"{Counted.Of(failed, "request", "requests")} failed.", ExitCode.WorkFailed);
     }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using Bft.Cli.Clusters;
 using Bft.Cli.Files;
 using Bft.Cli.Publishing;
+using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -77,11 +78,7 @@ internal static class SendCommand
     {
         string name = PlainText.Escape(recipient);
         session.Say(isAccepted ? $"✓ {name} has accepted the message." : $"✓ The message is certified in the inbox of {name}.");
-        session.Event("sent", fields =>
-        {
-            fields.WriteString("recipient", recipient);
-            MessageJson.WritePosition(fields, sent.Published.MessagePosition);
-            fields.WriteBoolean("accepted", isAccepted);
-        });
+        MessagePosition position = sent.Published.MessagePosition;
+        session.Event(new SentEvent(recipient, position.Stream.ToString(), position.Sequence.Value, position.Index, isAccepted));
     }
 }

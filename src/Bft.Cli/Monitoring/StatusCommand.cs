@@ -42,7 +42,7 @@ internal static class StatusCommand
         await using Connection connection = Connection.OpenToAsk(session);
         WitnessHealth[] answers = await connection.Client.GetStatusAsync(session.Interrupted);
         connection.LearnNames(answers.SelectMany(answer => answer.Status?.Streams ?? []).Select(stream => stream.Publisher));
-        StatusView view = new(connection.Cluster, answers);
+        StatusView view = new(connection.Cluster, answers, session.Now);
         if (session.IsJson)
         {
             view.Write(session.Json);

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text.Json;
 using Bft.Cli.Clusters;
 using Bft.Cli.Output;
 using Bft.Client;
@@ -12,7 +11,7 @@ using Spectre.Console.Rendering;
 namespace Bft.Cli.Monitoring;
 
 /// <summary>The answers of all witnesses, as tables or as JSON.</summary>
-internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
+internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers, DateTimeOffset now)
 {
     /// <summary>Most streams in the table; --json has all that the witnesses list.</summary>
     private const int StreamsShown = 20;
@@ -97,24 +96,24 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
     {
         foreach (WitnessHealth answer in answers)
         {
-            json.Write("witness", fields => Describe(fields, answer));
+            json.Write(new WitnessStatusEvent(
+                Witness: answer.Witness.Value,
+                Address: AddressOf(answer),
+                Reachable: answer.Status is not null,
+                RoundTripMs: Math.Round(answer.RoundTrip.TotalMilliseconds, 1),
+                Problem: answer.Status is null ? ProblemOf(answer) : null,
+                Report: answer.Status is null ? null : ReportOf(answer.Status)));
         }
 
-        json.Write("cluster", fields =>
-        {
-            fields.WriteString("cluster", cluster.Genesis.Cluster.ToString());
-            fields.WriteString("name", cluster.Genesis.Name);
-            fields.WriteNumber("witnesses", answers.Length);
-            fields.WriteNumber("answering", _answering);
-            fields.WriteNumber("serving", _serving);
-            fields.WriteNumber("quorum", Quorum);
-            fields.WriteNumber("epoch", cluster.Committee.Epoch.Value);
-            fields.WriteObjects("largestTopics", LargestTopics(), size =>
-            {
-                fields.WriteString("topic", size.Topic.Name);
-                fields.WriteNumber("bytes", size.Bytes);
-            });
-        });
+        json.Write(new ClusterStatusEvent(
+            Cluster: cluster.Genesis.Cluster.ToString(),
+            Name: cluster.Genesis.Name,
+            Witnesses: answers.Length,
+            Answering: _answering,
+            Serving: _serving,
+            Quorum: Quorum,
+            Epoch: cluster.Committee.Epoch.Value,
+            LargestTopics: LargestTopics().Select(size => new TopicSizeJson(size.Topic.Name, size.Bytes))));
     }
 
     /// <summary>Each size is one that f + 1 witnesses reach, so that a liar cannot point an operator to the wrong topic.</summary>
@@ -155,7 +154,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
         return table(fits);
     }
 
-    private static Text Cut(string name, int longest) => Text(name.Length <= longest ? name : $"{name[..(longest - 1)]}…");
+    private static Text Shortened(string name, int longest) => Text(name.Length <= longest ? name : $"{name[..(longest - 1)]}…");
 
     private Table Witnesses(int longest)
     {
@@ -164,13 +163,13 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
         {
             if (answer.Status is not { } status)
             {
-                table.AddRow(Text(answer.Witness.Value.ToString(CultureInfo.InvariantCulture)), Cut(AddressOf(answer), longest), new Markup(answer.IsRefusal ? "[red]refused[/]" : "[red]no answer[/]"));
+                table.AddRow(Text(answer.Witness.Value.ToString(CultureInfo.InvariantCulture)), Shortened(AddressOf(answer), longest), new Markup(answer.IsRefusal ? "[red]refused[/]" : "[red]no answer[/]"));
                 continue;
             }
 
             table.AddRow(
                 Text(answer.Witness.Value.ToString(CultureInfo.InvariantCulture)),
-                Cut(AddressOf(answer), longest),
+                Shortened(AddressOf(answer), longest),
                 new Markup(status.IsDiskFull ? "[red]disk full[/]"
                     : status.State == WitnessState.Serving ? "[green]serving[/]" : $"[yellow]{StateOf(status)}[/]"),
                 Text(status.Mark.Value.ToString("N0", CultureInfo.InvariantCulture)),
@@ -178,7 +177,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
                 Text(Amounts.Size(status.JournalBytes)),
                 status.EvidenceCount == 0 ? Text("0") : new Markup(string.Create(CultureInfo.InvariantCulture, $"[yellow]{status.EvidenceCount:N0}[/]")),
                 Text(string.Create(CultureInfo.InvariantCulture, $"{status.Peers.Count(peer => peer.IsConnected && cluster.Committee.Set.Contains(peer.Witness))}/{answers.Length - 1}")),
-                Text(Amounts.Age(ListedTime(status.StartedUnixMs))));
+                Text(Amounts.Age(ListedTime(status.StartedUnixMs), now)));
         }
 
         return table;
@@ -192,7 +191,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
             ulong? highest = stream.Tips.Max();
             table.AddRow(
             [
-                Cut(stream.Topic, longest), Cut(stream.Publisher, longest), Text(stream.Id[..8]),
+                Shortened(stream.Topic, longest), Shortened(stream.Publisher, longest), Text(stream.Id[..8]),
                 .. stream.Tips.Select<ulong?, IRenderable>(tip => tip == highest ? Text(TipOf(tip)) : new Markup($"[yellow]{TipOf(tip)}[/]")),
             ]);
         }
@@ -216,58 +215,31 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
                 [.. answers.Select(answer => answer.Status?.Streams.FirstOrDefault(own => own.Stream == stream.Stream)?.Tip?.Value)])),
     ];
 
-    private void Describe(Utf8JsonWriter fields, WitnessHealth answer)
-    {
-        fields.WriteNumber("witness", answer.Witness.Value);
-        fields.WriteString("address", AddressOf(answer));
-        fields.WriteBoolean("reachable", answer.Status is not null);
-        fields.WriteNumber("roundTripMs", Math.Round(answer.RoundTrip.TotalMilliseconds, 1));
-        if (answer.Status is not { } status)
-        {
-            fields.WriteString("problem", ProblemOf(answer));
-            return;
-        }
-
-        fields.WriteString("state", StateOf(status));
-        fields.WriteNumber("epoch", status.Epoch.Value);
-        fields.WriteString("text", PlainText.Escape(status.Text));
-        fields.WriteBoolean("reloadFailed", status.HasReloadFailed);
-        fields.WriteString("run", status.Run.Value.ToString("x16", CultureInfo.InvariantCulture));
-        fields.WriteNumber("mark", status.Mark.Value);
-        fields.WriteNumber("startedUnixMs", status.StartedUnixMs);
-        fields.WriteNumber("journalBytes", status.JournalBytes);
-        fields.WriteNumber("evidence", status.EvidenceCount);
-        fields.WriteNumber("streamCount", status.StreamCount);
-        fields.WriteNumber("damaged", status.DamagedCount);
-        fields.WriteNumber("repaired", status.RepairedCount);
-        fields.WriteNumber("signatures", status.Work.Signatures);
-        fields.WriteNumber("verifications", status.Work.Verifications);
-        fields.WriteNumber("flushes", status.Work.Flushes);
-        fields.WriteNumber("pauseMicroseconds", status.Work.PauseMicroseconds);
-        fields.WriteNumber("allocatedBytes", status.Work.AllocatedBytes);
-        fields.WriteNumber("behindBatches", status.Load.BehindBatches);
-        fields.WriteNumber("queueLength", status.Load.QueueLength);
-        fields.WriteBoolean("diskFull", status.IsDiskFull);
-        fields.WriteNumber("roomBytes", status.RoomBytes);
-        fields.WriteObjects("peers", status.Peers, peer =>
-        {
-            fields.WriteNumber("witness", peer.Witness.Value);
-            fields.WriteBoolean("connected", peer.IsConnected);
-            fields.WriteNumber("lastHeardMs", peer.LastHeardMs);
-        });
-        fields.WriteObjects("streams", status.Streams, stream =>
-        {
-            fields.WriteString("stream", stream.Stream.ToString());
-            fields.WriteString("topic", stream.Topic.Name);
-            fields.WriteString("publisher", stream.Publisher.ToString());
-            if (stream.Tip is { } tip)
-            {
-                fields.WriteNumber("tip", tip.Value);
-            }
-
-            fields.WriteNumber("floor", stream.Floor.Value);
-        });
-    }
+    private static WitnessReportJson ReportOf(StatusFrame status) => new(
+        State: StateOf(status),
+        Epoch: status.Epoch.Value,
+        Text: PlainText.Escape(status.Text),
+        ReloadFailed: status.HasReloadFailed,
+        Run: status.Run.Value.ToString("x16", CultureInfo.InvariantCulture),
+        Mark: status.Mark.Value,
+        StartedUnixMs: status.StartedUnixMs,
+        JournalBytes: status.JournalBytes,
+        Evidence: status.EvidenceCount,
+        StreamCount: status.StreamCount,
+        Damaged: status.DamagedCount,
+        Repaired: status.RepairedCount,
+        Signatures: status.Work.Signatures,
+        Verifications: status.Work.Verifications,
+        Flushes: status.Work.Flushes,
+        PauseMicroseconds: status.Work.PauseMicroseconds,
+        AllocatedBytes: status.Work.AllocatedBytes,
+        BehindBatches: status.Load.BehindBatches,
+        QueueLength: status.Load.QueueLength,
+        DiskFull: status.IsDiskFull,
+        RoomBytes: status.RoomBytes,
+        Peers: status.Peers.Select(peer => new PeerJson(peer.Witness.Value, peer.IsConnected, peer.LastHeardMs)),
+        Streams: status.Streams.Select(stream => new StreamTipJson(
+            stream.Stream.ToString(), stream.Topic.Name, stream.Publisher.ToString(), stream.Tip?.Value, stream.Floor.Value)));
 
     private static Table NewTable(params string[] headings)
     {
@@ -282,8 +254,8 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers)
         return table;
     }
 
-    private static DateTimeOffset ListedTime(long unixMs) =>
-        DateTimeOffset.FromUnixTimeMilliseconds(Math.Min(unixMs, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()));
+    private DateTimeOffset ListedTime(long unixMs) =>
+        DateTimeOffset.FromUnixTimeMilliseconds(Math.Min(unixMs, now.ToUnixTimeMilliseconds()));
 
     private static Text Text(string text) => new(text);
 

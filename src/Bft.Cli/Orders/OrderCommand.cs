@@ -139,35 +139,27 @@ internal static class OrderCommand
 
     private static void Show(Session session, ClusterFile cluster, string topic, OrderStatus status)
     {
-        session.Event("order", fields =>
-        {
-            fields.WriteString("topic", topic);
-            fields.WriteString("order", status.Id.ToString());
-            fields.WriteString("leader", cluster.LabelOf(status.Leader));
-            fields.WriteNumber("term", status.Term);
-            fields.WriteNumber("quorum", status.Quorum);
-            fields.WriteNumber("cuts", status.Height);
-            fields.WriteNumber("orderedBatches", status.OrderedBatches);
-            fields.WriteNumberOrNull("waitingBatches", status.WaitingBatches);
-            fields.WriteBoolean("stalled", status.WhyStalled is not null);
-            fields.WriteString("reason", status.WhyStalled);
-            fields.WriteObjects("orderers", status.Orderers, orderer =>
-            {
-                fields.WriteString("name", cluster.NameOf(orderer.Key));
-                fields.WriteString("key", orderer.Key.ToString());
-                fields.WriteNumber("cuts", orderer.Height);
-                fields.WriteString("lastRecord", orderer.LastRecord?.UtcDateTime.ToString("O", null));
-                fields.WriteBoolean("approved", orderer.HasApproved);
-            });
-            fields.WriteObjects("absentOrderers", status.AbsentOrderers, absent =>
-            {
-                fields.WriteString("name", cluster.LabelOf(absent.Key));
-                fields.WriteString("reason", absent.Value);
-            });
-            fields.WriteStrings("nextOrderers", status.NextOrderers.Select(cluster.LabelOf));
-            fields.WriteStrings("successors", status.Successors.Select(cluster.LabelOf));
-            fields.WriteStrings("formerOrderers", status.FormerOrderers.Select(cluster.LabelOf));
-        });
+        session.Event(new OrderEvent(
+            Topic: topic,
+            Order: status.Id.ToString(),
+            Leader: cluster.LabelOf(status.Leader),
+            Term: status.Term,
+            Quorum: status.Quorum,
+            Cuts: status.Height,
+            OrderedBatches: status.OrderedBatches,
+            WaitingBatches: status.WaitingBatches,
+            Stalled: status.WhyStalled is not null,
+            Reason: status.WhyStalled,
+            Orderers: status.Orderers.Select(orderer => new OrdererJson(
+                Name: cluster.NameOf(orderer.Key),
+                Key: orderer.Key.ToString(),
+                Cuts: orderer.Height,
+                LastRecord: orderer.LastRecord?.UtcDateTime.ToString("O"),
+                Approved: orderer.HasApproved)),
+            AbsentOrderers: status.AbsentOrderers.Select(one => new AbsentOrdererJson(cluster.LabelOf(one.Key), one.Value)),
+            NextOrderers: status.NextOrderers.Select(cluster.LabelOf),
+            Successors: status.Successors.Select(cluster.LabelOf),
+            FormerOrderers: status.FormerOrderers.Select(cluster.LabelOf)));
         session.Answer(TerminalText.Lines(
         [
             $"Topic: {topic}", $"Order: {status.Id}",
@@ -178,7 +170,7 @@ internal static class OrderCommand
         TextTable table = new("ORDERER", "CUTS", "LAST RECORD");
         foreach (OrdererInfo orderer in status.Orderers)
         {
-            table.Add(cluster.LabelOf(orderer.Key), Amounts.Number(orderer.Height), orderer.LastRecord is { } time ? $"{Amounts.Age(time)} ago" : "none");
+            table.Add(cluster.LabelOf(orderer.Key), Amounts.Number(orderer.Height), orderer.LastRecord is { } time ? $"{Amounts.Age(time, session.Now)} ago" : "none");
         }
 
         table.Show(session, "");
@@ -255,11 +247,7 @@ internal static class OrderCommand
             await connection.Client.Orders.ApproveAsync(topic, status, stop);
             return true;
         });
-        session.Event("approved", fields =>
-        {
-            fields.WriteString("topic", topic);
-            fields.WriteStrings("nextOrderers", status.NextOrderers.Select(connection.Cluster.LabelOf));
-        });
+        session.Event(new OrderersApprovedEvent(topic, status.NextOrderers.Select(connection.Cluster.LabelOf)));
         session.Say($"✓ Approved the orderers {next}. `bft order status {Screen.Quoted(topic)}` shows when they have taken over.");
     }
 

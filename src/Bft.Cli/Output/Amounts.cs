@@ -18,9 +18,9 @@ internal static class Amounts
     };
 
     /// <summary>Returns how long ago a time was, such as "3 min".</summary>
-    public static string Age(DateTimeOffset time)
+    public static string Age(DateTimeOffset time, DateTimeOffset now)
     {
-        TimeSpan age = DateTimeOffset.UtcNow - time;
+        TimeSpan age = now - time;
         return age.TotalDays >= 2 ? string.Create(CultureInfo.InvariantCulture, $"{age.TotalDays:0} d")
             : age.TotalHours >= 1 ? string.Create(CultureInfo.InvariantCulture, $"{age.TotalHours:0.#} h")
             : age.TotalMinutes >= 1 ? string.Create(CultureInfo.InvariantCulture, $"{age.TotalMinutes:0} min")

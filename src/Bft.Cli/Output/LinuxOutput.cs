@@ -87,8 +87,8 @@ internal static partial class LinuxOutput
         long position = Seek(Descriptor, 0, FromHere);
         if (bytes > 0 && position >= bytes)
         {
-            bool isCut = Seek(Descriptor, 0, FromEnd) == position && Truncate(Descriptor, position - bytes) == 0;
-            _ = Seek(Descriptor, isCut ? position - bytes : position, FromStart);
+            bool isTruncated = Seek(Descriptor, 0, FromEnd) == position && Truncate(Descriptor, position - bytes) == 0;
+            _ = Seek(Descriptor, isTruncated ? position - bytes : position, FromStart);
         }
     }
 

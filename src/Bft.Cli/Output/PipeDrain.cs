@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Runtime.InteropServices;
 using System.Runtime.Versioning;
 
@@ -7,7 +6,7 @@ namespace Bft.Cli.Output;
 /// <summary>Waits until the reader of a pipe or a socket has taken all that was written to it.</summary>
 /// <remarks>
 /// The kernel drops unread bytes when their reader ends, so a message must not be committed while it is still there. No call
-/// blocks until a pipe is empty, so this asks at growing intervals.
+/// blocks until a pipe is empty, so this asks at growing intervals. It sleeps in the kernel, and so uses the system's clock.
 /// </remarks>
 [SupportedOSPlatform("linux")]
 internal static partial class PipeDrain
@@ -30,8 +29,8 @@ internal static partial class PipeDrain
         {
             if (stop.IsCancellationRequested)
             {
-                stoppedAt ??= Stopwatch.GetTimestamp();
-                if (Stopwatch.GetElapsedTime(stoppedAt.Value) > StopTimeout)
+                stoppedAt ??= TimeProvider.System.GetTimestamp();
+                if (TimeProvider.System.GetElapsedTime(stoppedAt.Value) > StopTimeout)
                 {
                     throw new ClosedOutputException();
                 }

@@ -7,15 +7,16 @@ namespace Bft.Cli.Output;
 internal sealed class ProgressLine : IAsyncDisposable
 {
     private const string ToLineStart = "\r\u001b[K";
-    private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(200);
-    private static readonly Lock Gate = new();
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
+    private static readonly Lock Writing = new();
     private static bool _isShown;
 
-    private readonly PeriodicTimer _timer = new(Pace);
+    private readonly PeriodicTimer _timer;
     private readonly Task _showing;
 
     public ProgressLine(Session session, Func<string> text, bool isHidden = false)
     {
+        _timer = new PeriodicTimer(Interval, session.Time);
         bool isWanted = !isHidden && !session.IsJson && !session.IsQuiet && !Console.IsErrorRedirected;
         _showing = isWanted ? ShowAsync(text) : Task.CompletedTask;
     }
@@ -23,7 +24,7 @@ internal sealed class ProgressLine : IAsyncDisposable
     /// <summary>Writes a whole line to standard error; a progress line gives way to it.</summary>
     public static void Note(TerminalText text)
     {
-        lock (Gate)
+        lock (Writing)
         {
             // A full disk under standard error must not stop the work or change the exit code.
             _ = FileProblem.Try(() => Console.Error.WriteLine((_isShown ? ToLineStart : "") + text.ToString()));
@@ -34,7 +35,7 @@ internal sealed class ProgressLine : IAsyncDisposable
     /// <summary>Erases the progress line, and keeps it away while <paramref name="write"/> writes to the terminal.</summary>
     public static void Suspend(Action write)
     {
-        lock (Gate)
+        lock (Writing)
         {
             Console.Error.Write(_isShown ? ToLineStart : "");
             _isShown = false;
@@ -55,7 +56,7 @@ internal sealed class ProgressLine : IAsyncDisposable
         while (await _timer.WaitForNextTickAsync())
         {
             string text = PlainText.Escape(describe());
-            lock (Gate)
+            lock (Writing)
             {
                 int width = Math.Max(20, Console.WindowWidth - 1);
                 Console.Error.Write(ToLineStart + (text.Length > width ? text[..width] : text));

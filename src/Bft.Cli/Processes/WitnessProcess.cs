@@ -72,8 +72,8 @@ public sealed partial class WitnessProcess : IDisposable
         }
 
         _process.StandardInput.Close();
-        using CancellationTokenSource patience = new(limit);
-        await _process.WaitForExitAsync(patience.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        using CancellationTokenSource timeout = TimeProvider.System.StartTimeout(limit); // Another process has no other clock.
+        await _process.WaitForExitAsync(timeout.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!_process.HasExited)
         {
             await KillAsync();

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
@@ -58,24 +57,21 @@ internal sealed class Authors(ClusterFile cluster)
         }
     }
 
-    public void Write(Utf8JsonWriter fields, PublicKey key)
-    {
-        string[] names = NamesOf(key);
-        fields.WriteString("name", names is [var only] ? only : cluster.NameOf(key));
-        fields.WriteStrings("names", names);
-        fields.WriteBoolean("keyRetired", IsRetired(key));
-        fields.WriteBoolean("severalKeys", names.Any(HasHadSeveralKeys));
-    }
+    /// <summary>Returns the only name that a key has had, or else its present one.</summary>
+    public string? NameOf(PublicKey key) => NamesOf(key) is [var only] ? only : cluster.NameOf(key);
 
-    private bool IsRetired(PublicKey key) =>
+    public bool IsRetired(PublicKey key) =>
         _names.Contains(key) && cluster.ClientOf(key) is null && cluster.Directory.ClientOf(key) is null;
 
-    private bool HasHadSeveralKeys(string name) => _keys[name].Skip(1).Any();
+    /// <summary>Tells whether a name of this key has had another key too.</summary>
+    public bool SharesName(PublicKey key) => NamesOf(key).Any(HasHadSeveralKeys);
 
     /// <summary>D5: a name that cluster.yaml lists belongs to the key that it lists.</summary>
-    private string[] NamesOf(PublicKey key) =>
+    public string[] NamesOf(PublicKey key) =>
     [
         .. _names[key].Where(name => cluster.Clients.All(listed => listed.Name != name)).Order(StringComparer.Ordinal)
             .Prepend(cluster.NameOf(key)).OfType<string>().Distinct(StringComparer.Ordinal),
     ];
+
+    private bool HasHadSeveralKeys(string name) => _keys[name].Skip(1).Any();
 }

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
@@ -20,6 +19,8 @@ internal sealed class Certifiers
     public CommitteeSize Size { get; private set; }
 
     public uint LastEpoch => _epochs.Max;
+
+    public IEnumerable<uint> Epochs => _epochs;
 
     private IEnumerable<WitnessIndex> All =>
         Enumerable.Range(0, CommitteeSize.Max).Select(index => new WitnessIndex(index)).Where(_signers.Contains);
@@ -53,9 +54,7 @@ internal sealed class Certifiers
 
     public RestoreReport Restores(ClusterFile cluster) => new(Newest(cluster).Committee.Restores);
 
-    public void WriteWho(Utf8JsonWriter fields, ClusterFile cluster) => Signers.Write(fields, "signers", Newest(cluster), All);
-
-    public void WriteEpochs(Utf8JsonWriter fields) => fields.WriteArray("epochs", _epochs, fields.WriteNumberValue);
+    public IEnumerable<SignerJson> SignersIn(ClusterFile cluster) => Signers.ToJson(Newest(cluster), All);
 
     public override string ToString() => NameOf(_epochs);
 

@@ -43,34 +43,24 @@ internal static class EvidenceCommand
         WitnessEvidence[] answers = await connection.Client.GetEvidenceAsync(session.Interrupted);
         EvidenceFolder? folder = session.Get(Out) is { } path ? new EvidenceFolder(path) : null;
         int pieces = 0;
-        foreach (IGrouping<(Bft.Crypto.PublicKey, Slot), (VerifiedEvidence Piece, int Witness)> held in answers
+        foreach (IGrouping<(Bft.Crypto.PublicKey, Slot), (VerifiedEvidence Piece, int Witness)> copies in answers
             .SelectMany(answer => answer.Evidence.Select(piece => (Piece: piece, Witness: answer.Witness.Value)))
             .GroupBy(one => (one.Piece.Offender, one.Piece.Slot)))
         {
             pieces++;
-            EvidenceReport.Of(held.First().Piece, connection.Cluster).Show(session, "evidence", [.. held.Select(one => one.Witness)], folder?.Save(held.First().Piece));
+            EvidenceReport.Of(copies.First().Piece, connection.Cluster).Show(session, "evidence", [.. copies.Select(one => one.Witness)], folder?.Save(copies.First().Piece));
         }
 
         foreach (WitnessEvidence answer in answers.Where(answer => answer.Problem is not null))
         {
             session.Note($"Witness {answer.Witness.Value}: {WitnessWatch.Sentence(answer.Problem!)}");
-            session.Event("witness", fields =>
-            {
-                fields.WriteNumber("witness", answer.Witness.Value);
-                fields.WriteString("problem", answer.Problem);
-            });
+            session.Event(new WitnessProblemEvent(answer.Witness.Value, answer.Problem!));
         }
 
         int answering = answers.Count(answer => answer.Problem is null);
         int quorum = connection.Cluster.Committee.Size.Quorum;
         session.Say($"{pieces} proven fault{(pieces == 1 ? "" : "s")}; {answering} of {answers.Length} witnesses sent a complete answer.");
-        session.Event("cluster", fields =>
-        {
-            fields.WriteNumber("faults", pieces);
-            fields.WriteNumber("witnesses", answers.Length);
-            fields.WriteNumber("answering", answering);
-            fields.WriteNumber("quorum", quorum);
-        });
+        session.Event(new FaultsEvent(pieces, answers.Length, answering, quorum));
 
         return pieces > 0 ? ExitCode.Evidence
             : answers.Count(answer => answer.IsRefusal) >= connection.Cluster.Committee.Size.OneCorrect ? ExitCode.Invalid

@@ -30,7 +30,7 @@ internal sealed record EvidenceReport(PublicKey Offender, int? Witness, string? 
         (Digest first, Digest second, string? topic) = verified.Evidence switch
         {
             PublisherEquivocation publisher => (Sha256.Hash(publisher.First.Bytes.Span), Sha256.Hash(publisher.Second.Bytes.Span), TopicOf(publisher.First, cluster)),
-            WitnessEquivocation witness => (ClaimOf(witness.First, cluster), ClaimOf(witness.Second, cluster), null),
+            WitnessEquivocation witness => (AckedDigestOf(witness.First, cluster), AckedDigestOf(witness.Second, cluster), null),
             _ => throw new InvalidOperationException($"Evidence of kind {verified.Evidence.Kind} has no report."),
         };
         return new EvidenceReport(verified.Offender, verified.Witness?.Value, cluster.NameOf(verified.Offender),
@@ -46,33 +46,21 @@ internal sealed record EvidenceReport(PublicKey Offender, int? Witness, string? 
     /// <param name="file">Where it was written to; null when it was not.</param>
     public void Show(Session session, string kind, IReadOnlyList<int> heldBy, string? file = null)
     {
-        session.Event(kind, fields =>
-        {
-            fields.WriteString("kind", "evidence");
-            fields.WriteString("role", Witness is null ? "publisher" : "witness");
-            fields.WriteString("offender", Offender.ToString());
-            if (Witness is { } index)
-            {
-                fields.WriteNumber("witness", index);
-                fields.WriteBoolean("keyRetired", IsKeyRetired);
-            }
-
-            fields.WriteString("name", Name);
-            fields.WriteString("topic", Topic);
-            fields.WriteString("stream", Slot.Stream.ToString());
-            fields.WriteNumber("sequence", Slot.Sequence.Value);
-            fields.WriteString("first", First.ToString());
-            fields.WriteString("second", Second.ToString());
-            if (heldBy.Count > 0)
-            {
-                fields.WriteNumbers("heldBy", heldBy);
-            }
-
-            if (file is not null)
-            {
-                fields.WriteString("file", file);
-            }
-        });
+        session.Event(new EvidenceEvent(
+            Event: kind,
+            Kind: "evidence",
+            Role: Witness is null ? "publisher" : "witness",
+            Offender: Offender.ToString(),
+            Witness: Witness,
+            KeyRetired: Witness is null ? null : IsKeyRetired,
+            Name: Name,
+            Topic: Topic,
+            Stream: Slot.Stream.ToString(),
+            Sequence: Slot.Sequence.Value,
+            First: First.ToString(),
+            Second: Second.ToString(),
+            HeldBy: heldBy.Count > 0 ? heldBy : null,
+            File: file));
         // A list is what was asked for; `bft verify` answers with its exit code, too.
         Action<TerminalText> tell = heldBy.Count > 0 ? session.Answer : session.Say;
         tell($"""
@@ -91,7 +79,7 @@ internal sealed record EvidenceReport(PublicKey Offender, int? Witness, string? 
         BatchStatement.TryParse(cluster.Genesis.Cluster, statement.Bytes.Span, out BatchStatement? batch, out _) ? batch.Header.Topic.Name : null;
 
     /// <summary>What the ack claims in the slot in dispute: its own batch, or what the last statement of its chain follows.</summary>
-    private static Digest ClaimOf(AckWithChain side, ClusterFile cluster) =>
+    private static Digest AckedDigestOf(AckWithChain side, ClusterFile cluster) =>
         side.Chain.Count > 0 && BatchStatement.TryParse(cluster.Genesis.Cluster, side.Chain[^1].Span, out BatchStatement? lowest, out _)
             ? lowest.Ancestor.Digest
             : side.Ack.Leaves[0].Statement.Batch.Digest;

@@ -112,24 +112,25 @@ internal static class ExportCommand
 
         string cluster = session.Get(Options.Cluster) is { } named ? $" --cluster {Screen.Quoted(named)}" : "";
         say($"  {done} Check the file with: {Screen.Program} verify {Screen.Quoted(path)}{cluster}");
-        session.Event("exported", fields =>
-        {
-            fields.WriteString("topic", topic.Name);
-            fields.WriteString("file", path);
-            fields.WriteNumber("messages", run.Messages);
-            fields.WriteNumber("batches", run.Batches);
-            fields.WriteNumber("bytes", run.Bytes);
-            fields.WriteBoolean("ordered", options.Ordered);
-            fields.WriteBoolean("complete", run.Unconfirmed.Count == 0);
-            ExportSummary.WriteVerdict(fields, run.Verdict!);
-        });
+        ProofVerdict verdict = run.Verdict!;
+        session.Event(new ExportedEvent(
+            Topic: topic.Name,
+            File: path,
+            Messages: run.Messages,
+            Batches: run.Batches,
+            Bytes: run.Bytes,
+            Ordered: options.Ordered,
+            Complete: run.Unconfirmed.Count == 0,
+            Verdict: ExportSummary.NameOf(verdict.Kind),
+            Reasons: verdict.Reasons.Select(reason => reason.Code),
+            CompletenessProven: verdict.Kind == VerdictKind.Whole));
     }
 
     /// <summary>An export that has not asked for the order does not wait for a stalled one.</summary>
     private static async Task<bool> HasWorkingOrderAsync(Session session, Connection connection, Topic topic)
     {
         // The saved copy of the directory may still name an order that has ended.
-        if (!connection.MayHold(cluster => cluster.OrderOf(topic) is not null) || connection.Cluster.OrderOf(topic) is null
+        if (!connection.MayBeTrue(cluster => cluster.OrderOf(topic) is not null) || connection.Cluster.OrderOf(topic) is null
             || (await connection.Client.Directory.RefreshAsync(session.Interrupted)).OrderOf(topic) is null)
         {
             if (connection.Cluster.Directory.Promises.OrderOf(topic.Name) is not null)
@@ -153,13 +154,13 @@ internal static class ExportCommand
     {
         long seen = 0;
         bool IsWaiting() => Interlocked.Exchange(ref seen, run.Batches) == seen && !run.IsWriting;
-        await using Patience patience = new(
+        await using IdleTimeout idleTimeout = new(
             connection.Watch, session.Get(Timeout), TimeSpan.FromSeconds(60), IsWaiting, "no batch arrived", session.Interrupted);
         await using ProgressLine progress = new(
             session, () => $"{Amounts.Bar(run.Batches, run.BatchesExpected)}{Counted.Messages(run.Messages)}, {Amounts.Size(run.Bytes)}");
         try
         {
-            await patience.ExplainingAsync(run.WriteAsync(topic.Name, output, options, patience.Token), () => "The export was not completed.");
+            await idleTimeout.ExplainingAsync(run.WriteAsync(topic.Name, output, options, idleTimeout.Token), () => "The export was not completed.");
         }
         catch (OperationCanceledException) when (session.Interrupted.IsCancellationRequested)
         {

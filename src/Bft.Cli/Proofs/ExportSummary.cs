@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
 using Bft.Client;
@@ -21,13 +20,7 @@ internal sealed class ExportSummary(Session session, ClusterFile cluster, ShownP
     private readonly Certifiers _certifiers = new();
     private readonly Dictionary<StreamId, Certifiers> _certifiersOf = []; // bound: the certified streams
 
-    /// <summary>Writes the fields that `bft export` has too.</summary>
-    public static void WriteVerdict(Utf8JsonWriter fields, ProofVerdict verdict)
-    {
-        fields.WriteString("verdict", verdict.Kind.ToString().ToLowerInvariant());
-        fields.WriteStrings("reasons", verdict.Reasons.Select(reason => reason.Code));
-        fields.WriteBoolean("completenessProven", verdict.Kind == VerdictKind.Whole);
-    }
+    public static string NameOf(VerdictKind verdict) => verdict.ToString().ToLowerInvariant();
 
     public static string FirstLineOf(ProofVerdict verdict) => $"{(verdict.Kind == VerdictKind.Partial ? '!' : '✓')} {verdict.Summary}";
 
@@ -56,14 +49,14 @@ internal sealed class ExportSummary(Session session, ClusterFile cluster, ShownP
         ExportedSpan[] spans = [.. reader.Spans];
         _order.HasHeads = reader.Completeness is not null;
         _order.Add(reader.Topic!.Value, reader.Order);
+        HeadReport? heads = reader.Completeness is null ? null : new HeadReport(reader.Completeness, spans, cluster);
         if (session.IsJson)
         {
-            WriteJson(verdict, spans, reader);
+            session.Event(EventOf(verdict, spans, reader, heads));
             return;
         }
 
         say(FirstLineOf(verdict));
-        HeadReport? heads = reader.Completeness is null ? null : new HeadReport(reader.Completeness, spans, cluster);
         foreach (string sentence in heads?.Describe() ?? [])
         {
             say($"  {sentence}");
@@ -128,44 +121,38 @@ internal sealed class ExportSummary(Session session, ClusterFile cluster, ShownP
         }
     }
 
-    private void WriteJson(ProofVerdict verdict, ExportedSpan[] spans, ExportReader reader) => session.Event("verified", fields =>
-    {
-        fields.WriteString("kind", "export");
-        WriteVerdict(fields, verdict);
-        fields.WriteString("topic", reader.Topic!.Value.Name);
-        fields.WriteNumber("messages", _messages);
-        fields.WriteNumber("batches", _batches);
-        fields.WriteNumber("epoch", _certifiers.LastEpoch);
-        _certifiers.WriteEpochs(fields);
-        _certifiers.WriteWho(fields, cluster);
-        new RestoreReport(reader.Restores).Write(fields);
-        _order.Write(fields);
-        if (reader.Completeness is { } heads)
-        {
-            fields.WriteBoolean("whole", verdict.Kind == VerdictKind.Whole);
-            new HeadReport(heads, spans, cluster).Write(fields);
-        }
+    private static LinkJson ToJson(ExportedLink link) => new(link.Stream.ToString(), link.Target.Id.ToString(), link.Sequence.Value);
 
-        fields.WriteObjects("streams", spans, span =>
-        {
-            fields.WriteString("stream", span.Header.Id.ToString());
-            fields.WriteString("publisher", span.Header.Publisher.ToString());
-            _authors.Write(fields, span.Header.Publisher);
-            fields.WriteBoolean("signed", span.IsSignedByPublisher);
-            fields.WriteNumber("first", span.First.Value);
-            fields.WriteNumber("last", span.Last.Value);
-            fields.WriteNumber("messages", span.Messages);
-            fields.WriteBoolean("appendOnly", reader.Completeness?.Promise?.Covers(span.Header.Incarnation) == true);
-            _certifiersOf[span.Header.Id].WriteEpochs(fields);
-        });
-        fields.WriteObjects("outsideLinks", reader.OutsideLinks, WriteLink);
-        fields.WriteObjects("falseLinks", reader.FalseLinks, WriteLink);
-
-        void WriteLink(ExportedLink link)
-        {
-            fields.WriteString("stream", link.Stream.ToString());
-            fields.WriteString("target", link.Target.Id.ToString());
-            fields.WriteNumber("sequence", link.Sequence.Value);
-        }
-    });
+    private VerifiedExportEvent EventOf(ProofVerdict verdict, ExportedSpan[] spans, ExportReader reader, HeadReport? heads) => new(
+        Kind: "export",
+        Verdict: NameOf(verdict.Kind),
+        Reasons: verdict.Reasons.Select(reason => reason.Code),
+        CompletenessProven: verdict.Kind == VerdictKind.Whole,
+        Topic: reader.Topic!.Value.Name,
+        Messages: _messages,
+        Batches: _batches,
+        Epoch: _certifiers.LastEpoch,
+        Epochs: _certifiers.Epochs,
+        Signers: _certifiers.SignersIn(cluster),
+        Restores: new RestoreReport(reader.Restores).Epochs,
+        Orders: _order.ToJson(),
+        Whole: heads is null ? null : verdict.Kind == VerdictKind.Whole,
+        Purged: heads?.HasLost,
+        AppendOnly: reader.Completeness?.IsAppendOnly,
+        Heads: heads?.ToJson(),
+        Streams: spans.Select(span => new ExportedStreamJson(
+            Stream: span.Header.Id.ToString(),
+            Publisher: span.Header.Publisher.ToString(),
+            Name: _authors.NameOf(span.Header.Publisher),
+            Names: _authors.NamesOf(span.Header.Publisher),
+            KeyRetired: _authors.IsRetired(span.Header.Publisher),
+            SeveralKeys: _authors.SharesName(span.Header.Publisher),
+            Signed: span.IsSignedByPublisher,
+            First: span.First.Value,
+            Last: span.Last.Value,
+            Messages: span.Messages,
+            AppendOnly: reader.Completeness?.Promise?.Covers(span.Header.Incarnation) == true,
+            Epochs: _certifiersOf[span.Header.Id].Epochs)),
+        OutsideLinks: reader.OutsideLinks.Select(ToJson),
+        FalseLinks: reader.FalseLinks.Select(ToJson));
 }

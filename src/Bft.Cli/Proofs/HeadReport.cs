@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
@@ -13,7 +12,7 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
 
     private readonly ClusterFile _cluster = heads.Committee.Epoch.Value > known.Committee.Epoch.Value ? known.With(heads.Committee) : known;
 
-    private bool HasLost => heads is not { PurgedUpTo: 0, Deleted: [] };
+    public bool HasLost => heads is not { PurgedUpTo: 0, Deleted: [] };
 
     /// <summary>A correct publisher's incarnation counter is the time at which its stream began.</summary>
     public static string TimeOf(ulong counter) => ProofWords.Time(DateTimeOffset.FromUnixTimeMilliseconds(Incarnation.TimeOf(counter)));
@@ -84,37 +83,18 @@ internal sealed class HeadReport(ExportCompleteness heads, ExportedSpan[] spans,
         }
     }
 
-    public void Write(Utf8JsonWriter fields)
-    {
-        fields.WriteBoolean("purged", HasLost);
-        fields.WriteBoolean("appendOnly", heads.IsAppendOnly);
-        fields.WriteStartObject("heads");
-        fields.WriteString("asOf", heads.AsOf.UtcDateTime);
-        fields.WriteString("existedBy", heads.ExistedBy.UtcDateTime);
-        fields.WriteString("deletedBy", heads.DeletedBy.UtcDateTime);
-        fields.WriteNumber("epoch", heads.Committee.Epoch.Value);
-        fields.WriteBoolean("retired", heads.IsRetired);
-        Signers.Write(fields, "signers", _cluster, heads.Witnesses);
-        Signers.Write(fields, "dissenters", _cluster, heads.Dissenters);
-        fields.WriteStrings("unconfirmed", heads.Unconfirmed.Select(stream => stream.ToString()));
-        fields.WriteNumber("unnamedBatches", heads.UnnamedBatches);
-        fields.WriteNumber("purgedUpTo", heads.PurgedUpTo);
-        fields.WriteObjects("deleted", heads.Deleted, gap =>
-        {
-            fields.WriteString("stream", gap.Stream.ToString());
-            fields.WriteNumber("first", gap.First.Value);
-            fields.WriteNumber("last", gap.Floor.Preceding.Value);
-        });
-        if (heads.Promise is { } promise)
-        {
-            fields.WriteNumber("appendOnlyFrom", promise.FirstCounter);
-        }
-
-        if (heads.Promise?.Age is { } age)
-        {
-            fields.WriteNumber("appendOnlySeconds", age.TotalSeconds);
-        }
-
-        fields.WriteEndObject();
-    }
+    public HeadsJson ToJson() => new(
+        AsOf: heads.AsOf.UtcDateTime,
+        ExistedBy: heads.ExistedBy.UtcDateTime,
+        DeletedBy: heads.DeletedBy.UtcDateTime,
+        Epoch: heads.Committee.Epoch.Value,
+        Retired: heads.IsRetired,
+        Signers: Signers.ToJson(_cluster, heads.Witnesses),
+        Dissenters: Signers.ToJson(_cluster, heads.Dissenters),
+        Unconfirmed: heads.Unconfirmed.Select(stream => stream.ToString()),
+        UnnamedBatches: heads.UnnamedBatches,
+        PurgedUpTo: heads.PurgedUpTo,
+        Deleted: heads.Deleted.Select(gap => new DeletedBatchesJson(gap.Stream.ToString(), gap.First.Value, gap.Floor.Preceding.Value)),
+        AppendOnlyFrom: heads.Promise?.FirstCounter,
+        AppendOnlySeconds: heads.Promise?.Age?.TotalSeconds);
 }

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using Bft.Cli.Orders;
 using Bft.Cli.Output;
 using Bft.Client;
@@ -87,27 +86,16 @@ internal sealed class OrderReport(Session session, ClusterFile cluster)
         }
     }
 
-    public void Write(Utf8JsonWriter fields) => fields.WriteObjects("orders", _orders.Values, part =>
-    {
-        fields.WriteString("order", part.Order.Id.ToString());
-        fields.WriteString("topic", part.Topic.Name);
-        fields.WriteString("admin", part.Order.Admin.ToString());
-        fields.WriteStrings("orderers", part.Order.Orderers.Select(key => key.ToString()));
-        fields.WriteArray("charters", part.Charters, orderers =>
-        {
-            fields.WriteStartArray();
-            foreach (PublicKey key in orderers)
-            {
-                fields.WriteStringValue(key.ToString());
-            }
-
-            fields.WriteEndArray();
-        });
-        fields.WriteNumber("replacements", part.Order.Replacements);
-        fields.WriteNumber("firstBatch", part.First);
-        fields.WriteNumber("lastBatch", part.Last);
-        fields.WriteNumber("missingBatches", part.Missing);
-    });
+    public IEnumerable<ProvenOrderJson> ToJson() => _orders.Values.Select(part => new ProvenOrderJson(
+        Order: part.Order.Id.ToString(),
+        Topic: part.Topic.Name,
+        Admin: part.Order.Admin.ToString(),
+        Orderers: part.Order.Orderers.Select(key => key.ToString()),
+        Charters: part.Charters.Select(orderers => orderers.Select(key => key.ToString())),
+        Replacements: part.Order.Replacements,
+        FirstBatch: part.First,
+        LastBatch: part.Last,
+        MissingBatches: part.Missing));
 
     private sealed record Part(
         Topic Topic, VerifiedOrder Order, long First, long Last, long Missing, List<IReadOnlyList<PublicKey>> Charters);

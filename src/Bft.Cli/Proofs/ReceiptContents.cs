@@ -1,5 +1,4 @@
 using System.Collections;
-using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
@@ -11,47 +10,38 @@ internal sealed class ReceiptContents
 {
     private const int SubjectsMax = 1000;
 
-    private readonly Dictionary<Slot, BitArray> _held = []; // bound: the certified batches in the file
+    private readonly Dictionary<Slot, BitArray> _seen = []; // bound: the certified batches in the file
     private readonly SortedSet<string> _otherSubjects = new(StringComparer.Ordinal); // bound: SubjectsMax
     private long _neighbours;
 
-    public int Batches => _held.Count;
+    public int Batches => _seen.Count;
+
+    public long Neighbours => _neighbours;
+
+    public IReadOnlyCollection<string> OtherSubjects => _otherSubjects;
 
     /// <summary>Returns the messages that a receipt holds and that none before it has held, in their order.</summary>
     public List<ProvenMessage> Add(VerifiedReceipt receipt)
     {
         Slot slot = receipt.Statement.Reference.Slot;
-        if (!_held.TryGetValue(slot, out BitArray? held))
+        if (!_seen.TryGetValue(slot, out BitArray? seen))
         {
-            held = new BitArray(receipt.Statement.Statement.Body.MessageCount);
-            _held.Add(slot, held);
+            seen = new BitArray(receipt.Statement.Statement.Body.MessageCount);
+            _seen.Add(slot, seen);
         }
 
         // Two receipts can have the same chunk, and each may be for the other's neighbours.
-        List<ProvenMessage> added = [.. receipt.Messages.Concat(receipt.Neighbours).Where(message => !held[message.Position])
+        List<ProvenMessage> added = [.. receipt.Messages.Concat(receipt.Neighbours).Where(message => !seen[message.Position])
             .OrderBy(message => message.Position)];
         foreach (ProvenMessage message in added)
         {
-            held[message.Position] = true;
+            seen[message.Position] = true;
         }
 
         _neighbours += added.Count - receipt.Messages.Count;
         _otherSubjects.UnionWith([.. receipt.OtherSubjects.Where(subject => !_otherSubjects.Contains(subject))
             .Take(SubjectsMax - _otherSubjects.Count)]);
         return added;
-    }
-
-    public void Write(Utf8JsonWriter fields)
-    {
-        if (_neighbours > 0)
-        {
-            fields.WriteNumber("neighbours", _neighbours);
-        }
-
-        if (_otherSubjects.Count > 0)
-        {
-            fields.WriteStrings("otherSubjects", _otherSubjects);
-        }
     }
 
     public void Say(Action<TerminalText> say)

@@ -80,38 +80,7 @@ internal sealed class ReceiptSummary(Session session, ClusterFile cluster, Shown
         Authors authors = new(cluster);
         if (session.IsJson)
         {
-            session.Json.Write("verified", fields =>
-            {
-                fields.WriteString("kind", "receipt");
-                fields.WriteString("verdict", "valid");
-                fields.WriteNumber("messages", _messages);
-                fields.WriteNumber("unreadable", _unreadable);
-                _contents.Write(fields);
-                fields.WriteNumber("batches", _contents.Batches);
-                fields.WriteNumber("bytes", _bytes);
-                fields.WriteString("sha256", sha256);
-                fields.WriteNumber("witnessesMin", _certifiers.WitnessesMin);
-                fields.WriteNumber("quorum", quorum);
-                fields.WriteNumber("epoch", _certifiers.LastEpoch);
-                _certifiers.WriteEpochs(fields);
-                _certifiers.WriteWho(fields, cluster);
-                _certifiers.Restores(cluster).Write(fields);
-                if (ExistedBy is { } time)
-                {
-                    fields.WriteString("existedBy", time.UtcDateTime);
-                    fields.WriteNumber("timestampEpoch", _timestampEpoch);
-                }
-
-                _orders.Write(fields);
-                fields.WriteBoolean("payloadMatches", comparison is not null);
-                fields.WriteObjects("streams", _streams.Values, stream =>
-                {
-                    fields.WriteString("stream", stream.Id.ToString());
-                    fields.WriteString("topic", stream.Topic.Name);
-                    fields.WriteString("publisher", stream.Publisher.ToString());
-                    authors.Write(fields, stream.Publisher);
-                });
-            });
+            session.Event(EventOf(sha256, authors));
             return;
         }
 
@@ -162,4 +131,33 @@ internal sealed class ReceiptSummary(Session session, ClusterFile cluster, Shown
             say($"  Also certified, but malformed and unreadable: {Counted.Messages(_unreadable)}.");
         }
     }
+
+    private VerifiedReceiptEvent EventOf(string sha256, Authors authors) => new(
+        Kind: "receipt",
+        Verdict: "valid",
+        Messages: _messages,
+        Unreadable: _unreadable,
+        Neighbours: _contents.Neighbours > 0 ? _contents.Neighbours : null,
+        OtherSubjects: _contents.OtherSubjects.Count > 0 ? _contents.OtherSubjects : null,
+        Batches: _contents.Batches,
+        Bytes: _bytes,
+        Sha256: sha256,
+        WitnessesMin: _certifiers.WitnessesMin,
+        Quorum: _certifiers.Size.Quorum,
+        Epoch: _certifiers.LastEpoch,
+        Epochs: _certifiers.Epochs,
+        Signers: _certifiers.SignersIn(cluster),
+        Restores: _certifiers.Restores(cluster).Epochs,
+        ExistedBy: ExistedBy?.UtcDateTime,
+        TimestampEpoch: ExistedBy is null ? null : _timestampEpoch,
+        Orders: _orders.ToJson(),
+        PayloadMatches: comparison is not null,
+        Streams: _streams.Values.Select(stream => new ReceiptStreamJson(
+            Stream: stream.Id.ToString(),
+            Topic: stream.Topic.Name,
+            Publisher: stream.Publisher.ToString(),
+            Name: authors.NameOf(stream.Publisher),
+            Names: authors.NamesOf(stream.Publisher),
+            KeyRetired: authors.IsRetired(stream.Publisher),
+            SeveralKeys: authors.SharesName(stream.Publisher))));
 }

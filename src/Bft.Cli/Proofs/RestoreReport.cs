@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Protocol.Model;
 
@@ -7,9 +6,11 @@ namespace Bft.Cli.Proofs;
 /// <summary>B7: names the restores from backups that a chain shows.</summary>
 internal sealed class RestoreReport(IReadOnlyList<Epoch> restores)
 {
+    public IEnumerable<uint> Epochs => restores.Select(epoch => epoch.Value);
+
     /// <summary>It is null if there was no restore.</summary>
     public string? Sentence => restores is [] ? null
-        : $"The cluster was restored from backups in epoch {string.Join(" and ", restores.Select(epoch => epoch.Value))}, "
+        : $"The cluster was restored from backups in epoch {string.Join(" and ", Epochs)}, "
             + "so the witnesses may have lost any message from before that.";
 
     public void Say(Action<TerminalText> say)
@@ -19,6 +20,4 @@ internal sealed class RestoreReport(IReadOnlyList<Epoch> restores)
             say($"  {sentence}");
         }
     }
-
-    public void Write(Utf8JsonWriter fields) => fields.WriteArray("restores", restores.Select(epoch => epoch.Value), fields.WriteNumberValue);
 }

@@ -18,7 +18,7 @@ internal sealed class ShownProof : IDisposable
     public ShownProof(Session session, ClusterFile cluster, MessageFormat? format)
     {
         _session = session;
-        _writer = format is { } chosen ? new MessageWriter(_output, chosen, cluster) { MarksOrder = true } : null;
+        _writer = format is { } chosen ? new MessageWriter(_output, chosen, cluster) { LabelsOrder = true } : null;
     }
 
     public bool PrintsMessages => _writer is not null;

@@ -1,5 +1,3 @@
-using System.Text.Json;
-using Bft.Cli.Output;
 using Bft.Configuration;
 using Bft.Protocol.Membership;
 
@@ -11,12 +9,8 @@ internal static class Signers
     public static string Describe(ClusterFile cluster, IEnumerable<WitnessIndex> witnesses) => string.Join(", ", witnesses.Select(
         witness => cluster.EntryOf(witness)?.Operator is { } name ? $"witness {witness} ({name})" : $"witness {witness}"));
 
-    public static void Write(Utf8JsonWriter fields, string name, ClusterFile cluster, IEnumerable<WitnessIndex> witnesses) =>
-        fields.WriteObjects(name, witnesses, witness =>
-        {
-            fields.WriteNumber("witness", witness.Value);
-            fields.WriteString("operator", cluster.EntryOf(witness)?.Operator);
-        });
+    public static IEnumerable<SignerJson> ToJson(ClusterFile cluster, IEnumerable<WitnessIndex> witnesses) =>
+        witnesses.Select(witness => new SignerJson(witness.Value, cluster.EntryOf(witness)?.Operator));
 
     /// <summary>Returns a sentence for each operator that has more witnesses than may be faulty.</summary>
     public static IEnumerable<string> Warnings(ClusterFile cluster) => cluster.Witnesses.Select(entry => entry.Operator).OfType<string>()

@@ -182,17 +182,12 @@ internal static class VerifyCommand
         CommandException.ThrowIf(!isExport, char.ToLowerInvariant(first[0]) + first[1..], ExitCode.Invalid);
         foreach (ExportProblem problem in verdict.Problems)
         {
-            session.Event("problem", fields =>
-            {
-                fields.WriteString("kind", problem.Kind.ToString().ToLowerInvariant());
-                fields.WriteNumber("offset", problem.Offset);
-                fields.WriteString("message", problem.Description);
-                if (problem.Slot is { } slot)
-                {
-                    fields.WriteString("stream", slot.Stream.ToString());
-                    fields.WriteNumber("sequence", slot.Sequence.Value);
-                }
-            });
+            session.Event(new ProblemEvent(
+                Kind: problem.Kind.ToString().ToLowerInvariant(),
+                Offset: problem.Offset,
+                Message: problem.Description,
+                Stream: problem.Slot?.Stream.ToString(),
+                Sequence: problem.Slot?.Sequence.Value));
         }
 
         IEnumerable<string> lines = verdict.Problems.Select(problem => problem.Description).Prepend("the export is invalid.");

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using Bft.Cli.Clusters;
@@ -14,9 +13,11 @@ namespace Bft.Cli.Publishing;
 /// <summary>`bft publish --chunked`: publishes one large message, and shows how much of it is certified.</summary>
 internal sealed class ChunkedPublish(Session session, PublishSource source) : IProgress<long>
 {
-    private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private readonly long _begun = session.Time.GetTimestamp();
     private Action? _onProgress;
     private long _certified;
+
+    private double Seconds => session.Time.GetElapsedTime(_begun).TotalSeconds;
 
     public async Task RunAsync(Connection connection, Topic topic, ReplacedFile? receipt)
     {
@@ -36,16 +37,16 @@ internal sealed class ChunkedPublish(Session session, PublishSource source) : IP
         };
 
         // A slow pipe is no silent cluster.
-        await using Patience patience = new(
+        await using IdleTimeout idleTimeout = new(
             connection.Watch, session.Get(PublishOptions.Timeout), TimeSpan.FromSeconds(60), () => !input.IsReading, "nothing was certified", session.Interrupted);
-        _onProgress = patience.OnProgress;
+        _onProgress = idleTimeout.OnProgress;
         PublishedMessage manifest;
         try
         {
             await using ProgressLine progress = new(session, () => Bar(total), isHidden: source.IsTyped);
-            manifest = await bus.PublishLargeAsync(topic.Name, input, options, this, patience.Token);
+            manifest = await bus.PublishLargeAsync(topic.Name, input, options, this, idleTimeout.Token);
         }
-        catch (OperationCanceledException) when (patience.Failure is { } failure)
+        catch (OperationCanceledException) when (idleTimeout.Failure is { } failure)
         {
             throw new CommandException(failure.Code, $"{failure.Message} Readers get all of the message or nothing. Publish it again.");
         }
@@ -71,21 +72,14 @@ internal sealed class ChunkedPublish(Session session, PublishSource source) : IP
     {
         long done = Volatile.Read(ref _certified);
         string bar = Amounts.Bar(done, total < done ? 0 : total);
-        return string.Create(CultureInfo.InvariantCulture, $"{bar}{done / 1e6:N0} MB certified, {done / 1e6 / _clock.Elapsed.TotalSeconds:N0} MB/s");
+        return string.Create(CultureInfo.InvariantCulture, $"{bar}{done / 1e6:N0} MB certified, {done / 1e6 / Seconds:N0} MB/s");
     }
 
     private void Summarize(Topic topic, PublishedMessage manifest)
     {
-        double seconds = Math.Round(_clock.Elapsed.TotalSeconds, 3);
+        double seconds = Math.Round(Seconds, 3);
         session.Say(string.Create(CultureInfo.InvariantCulture, $"✓ A large message of {Counted.Bytes(_certified)} was certified in {seconds} s."));
-        session.Event("published", fields =>
-        {
-            fields.WriteNumber("messages", 1);
-            fields.WriteNumber("bytes", _certified);
-            fields.WriteNumber("seconds", seconds);
-            fields.WriteString("topic", topic.Name);
-            fields.WriteString("stream", manifest.Batch.Header.Id.ToString());
-            fields.WriteNumber("lastSequence", manifest.Sequence.Value);
-        });
+        session.Event(new PublishedLargeEvent(
+            Messages: 1, _certified, seconds, topic.Name, manifest.Batch.Header.Id.ToString(), manifest.Sequence.Value));
     }
 }

@@ -17,7 +17,7 @@ internal sealed class ConvertedText(Stream source, LineEncoding choice) : ReadOn
     private Decoder? _decoder;
     private string _encodingName = "";
     private ReadOnlyMemory<byte> _converted;
-    private bool _holdsCarriageReturn;
+    private bool _hasPendingReturn;
     private bool _isInvalid;
     private bool _isAtEnd;
 
@@ -63,10 +63,10 @@ internal sealed class ConvertedText(Stream source, LineEncoding choice) : ReadOn
             bytes = bytes.StartsWith(encoding.Preamble) ? bytes[encoding.Preamble.Length..] : bytes;
         }
 
-        int held = _holdsCarriageReturn ? 1 : 0;
-        Span<char> text = new char[held + _decoder.GetCharCount(bytes, _isAtEnd)];
-        text[..held].Fill('\r');
-        text = text[..(held + _decoder.GetChars(bytes, text[held..], _isAtEnd))];
+        int pending = _hasPendingReturn ? 1 : 0;
+        Span<char> text = new char[pending + _decoder.GetCharCount(bytes, _isAtEnd)];
+        text[..pending].Fill('\r');
+        text = text[..(pending + _decoder.GetChars(bytes, text[pending..], _isAtEnd))];
         if (text.IndexOf(Invalid[0]) is >= 0 and int invalid)
         {
             _isInvalid = true;
@@ -74,7 +74,7 @@ internal sealed class ConvertedText(Stream source, LineEncoding choice) : ReadOn
         }
 
         // Only the next character tells whether a carriage return is the first half of CR LF.
-        _holdsCarriageReturn = text is [.., '\r'] && !_isAtEnd && !_isInvalid;
+        _hasPendingReturn = text is [.., '\r'] && !_isAtEnd && !_isInvalid;
         for (int i = 0; i < text.Length; i++)
         {
             if (text[i] == '\r' && text[(i + 1)..] is not ['\n', ..])
@@ -83,6 +83,6 @@ internal sealed class ConvertedText(Stream source, LineEncoding choice) : ReadOn
             }
         }
 
-        return Encoding.UTF8.GetBytes(text[..^(_holdsCarriageReturn ? 1 : 0)].ToArray());
+        return Encoding.UTF8.GetBytes(text[..^(_hasPendingReturn ? 1 : 0)].ToArray());
     }
 }

@@ -41,14 +41,8 @@ internal static class JournalCommand
             discards ? connection.Client.Journals.Discard(topic) : connection.Client.Journals.Read(topic);
         foreach (Message message in messages)
         {
-            session.Event("unfinished", fields =>
-            {
-                fields.WriteString("topic", topic.Name);
-                fields.WriteString("subject", message.Subject);
-                fields.WriteNumber("bytes", message.Payload.Length);
-                fields.WriteString("preview", PayloadText.Preview(message.Payload.Span, PreviewBytes, PayloadText.AsLine));
-                fields.WriteBoolean("discarded", discards);
-            });
+            string preview = PayloadText.Preview(message.Payload.Span, PreviewBytes, PayloadText.AsLine);
+            session.Event(new UnfinishedEvent(topic.Name, message.Subject, message.Payload.Length, preview, discards));
         }
 
         TextTable table = new(">Size", "Subject", "Beginning");

@@ -11,16 +11,18 @@ internal static class LineCheck
     /// <param name="lines">A reader that has not given a line yet.</param>
     /// <param name="lineBytesMax">The length from which the first line is not waited for.</param>
     /// <param name="note">Is told once if the input pauses after carriage returns, with no line feed so far.</param>
+    /// <param name="time">Measures that pause.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="CommandException">The input needs --encoding.</exception>
-    public static async Task RunAsync(LineReader lines, int lineBytesMax, Action<TerminalText> note, CancellationToken cancellationToken)
+    public static async Task RunAsync(
+        LineReader lines, int lineBytesMax, Action<TerminalText> note, TimeProvider time, CancellationToken cancellationToken)
     {
         bool isNoted = false;
         bool hasMore;
         do
         {
             Task<bool> filling = lines.FillAsync(cancellationToken).AsTask();
-            if (!isNoted && HasOnlyCarriageReturns(lines.Unread) && !await filling.EndsWithinAsync(TimeSpan.FromSeconds(1)))
+            if (!isNoted && HasOnlyCarriageReturns(lines.Unread) && !await filling.EndsWithinAsync(TimeSpan.FromSeconds(1), time))
             {
                 isNoted = true;
                 note("Waiting for a line feed. If the input's lines end with a carriage return (CR) alone, pass --encoding utf-8.");

@@ -105,13 +105,13 @@ internal static class PublishCommand
                 AllowLossOnDispose = true, // The run follows every batch, and says what was not saved.
             },
             session.Interrupted);
-        await using PublishRoute route = new(publisher, source.Template, PatternOptions.SendOptionsOf(session));
+        await using PublishRoute route = new(publisher, source.Template, PatternOptions.SendOptionsOf(session), session.Time);
         await route.OpenAsync(session, connection);
         Timestamps timestamps = new(session, connection.Client);
-        Patience? patience = null;
-        await using PublishRun run = new(publisher, route, receipts, (batch, position) =>
+        IdleTimeout? idleTimeout = null;
+        await using PublishRun run = new(publisher, route, receipts, session.Time, (batch, position) =>
         {
-            Volatile.Read(ref patience)?.OnProgress();
+            Volatile.Read(ref idleTimeout)?.OnProgress();
             Show(session, batch, position);
         })
         {
@@ -119,9 +119,9 @@ internal static class PublishCommand
             Stamp = timestamps.AddAsync,
             IsWithoutJournal = session.Get(PublishOptions.NoJournal),
         };
-        await using Patience waiting = new(connection.Watch, session.Get(PublishOptions.Timeout), WithoutProgress, () => run.IsWaiting,
+        await using IdleTimeout waiting = new(connection.Watch, session.Get(PublishOptions.Timeout), WithoutProgress, () => run.IsWaiting,
             $"no waiting message was {(order is null ? "certified" : "ordered")}", session.Interrupted);
-        Volatile.Write(ref patience, waiting);
+        Volatile.Write(ref idleTimeout, waiting);
         await using (new ProgressLine(session, () => Progress(run), isHidden: source.IsTyped))
         {
             await SendAsync(session, connection, source, run, waiting);
@@ -138,26 +138,27 @@ internal static class PublishCommand
         timestamps.ThrowIfFailed();
     }
 
-    private static async Task SendAsync(Session session, Connection connection, PublishSource source, PublishRun run, Patience patience)
+    private static async Task SendAsync(Session session, Connection connection, PublishSource source, PublishRun run, IdleTimeout idleTimeout)
     {
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, run.Failed);
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(idleTimeout.Token, run.Failed);
         try
         {
             string? problem = await source.SendAsync(run, connection.Cluster.Limits.MessageBytesMax, ended.Token);
-            await run.CompleteAsync(patience.Token);
+            await run.CompleteAsync(idleTimeout.Token);
             CommandException.ThrowIfAny(problem, ExitCode.Invalid);
         }
         catch (OperationCanceledException) when (run.Failure is { } cause)
         {
             throw await ExplainedAsync(cause, connection, run);
         }
-        catch (OperationCanceledException) when (patience.Failure is { } failure)
+        catch (OperationCanceledException) when (idleTimeout.Failure is { } failure)
         {
             throw new CommandException(failure.Code, $"{failure.Message} {await EndAsync(run)}");
         }
         catch (OperationCanceledException) when (session.Interrupted.IsCancellationRequested)
         {
-            await run.CompleteAsync(CancellationToken.None).WaitAsync(LastMoment).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await run.CompleteAsync(CancellationToken.None).WaitAsync(LastMoment, session.Time)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (run.Failure is { } cause)
             {
                 throw await ExplainedAsync(cause, connection, run);
@@ -234,17 +235,12 @@ internal static class PublishCommand
     {
         try
         {
-            session.Event("certified", fields =>
-            {
-                fields.WriteString("stream", batch.Header.Id.ToString());
-                fields.WriteNumber("sequence", batch.Sequence.Value);
-                fields.WriteNumber("messages", batch.MessageCount);
-                fields.WriteNumber("witnesses", batch.Certificate.WitnessCount);
-                if (position is not null)
-                {
-                    fields.WriteString("orderPosition", position.ToString());
-                }
-            });
+            session.Event(new CertifiedEvent(
+                Stream: batch.Header.Id.ToString(),
+                Sequence: batch.Sequence.Value,
+                Messages: batch.MessageCount,
+                Witnesses: batch.Certificate.WitnessCount,
+                OrderPosition: position?.ToString()));
         }
         catch (ClosedOutputException)
         {
@@ -255,26 +251,17 @@ internal static class PublishCommand
     private static void Summarize(Session session, Connection connection, Publisher publisher, PublishRun run, string? receiptPath)
     {
         double seconds = run.Elapsed.TotalSeconds;
-        session.Event("published", fields =>
-        {
-            fields.WriteNumber("messages", run.Certified);
-            fields.WriteNumber("bytes", run.Bytes);
-            fields.WriteNumber("batches", run.Batches);
-            fields.WriteNumber("seconds", Math.Round(seconds, 3));
-            fields.WriteString("topic", publisher.Topic.Name);
-            fields.WriteString("stream", publisher.Stream?.Id.ToString());
-            fields.WriteString("publisher", connection.Client.Identity.ToString());
-            if (run.Batches > 0)
-            {
-                fields.WriteNumber("lastSequence", run.LastSequence);
-                fields.WriteNumber("witnessesMin", run.WitnessesMin);
-            }
-
-            if (receiptPath is not null)
-            {
-                fields.WriteString("receipt", receiptPath);
-            }
-        });
+        session.Event(new PublishedEvent(
+            Messages: run.Certified,
+            Bytes: run.Bytes,
+            Batches: run.Batches,
+            Seconds: Math.Round(seconds, 3),
+            Topic: publisher.Topic.Name,
+            Stream: publisher.Stream?.Id.ToString(),
+            Publisher: connection.Client.Identity.ToString(),
+            LastSequence: run.Batches > 0 ? run.LastSequence : null,
+            WitnessesMin: run.Batches > 0 ? run.WitnessesMin : null,
+            Receipt: receiptPath));
         session.Say(run.Certified == 0
             ? "The input is empty: nothing was published."
             : string.Create(

@@ -7,7 +7,7 @@ using Bft.Protocol.Bodies;
 namespace Bft.Cli.Publishing;
 
 /// <summary>Turns payloads into messages and sends them: directly, or encrypted, or through a bounded channel.</summary>
-internal sealed class PublishRoute(Publisher publisher, Message template, SendOptions options) : IAsyncDisposable
+internal sealed class PublishRoute(Publisher publisher, Message template, SendOptions options, TimeProvider clock) : IAsyncDisposable
 {
     private MessageBus? _bus;
     private BoundedChannel? _channel;
@@ -52,7 +52,7 @@ internal sealed class PublishRoute(Publisher publisher, Message template, SendOp
     /// <remarks>One with a delay or an expiry gets it too, with those times.</remarks>
     private Message Stamped(ReadOnlyMemory<byte> payload)
     {
-        DateTimeOffset now = DateTimeOffset.UtcNow;
+        DateTimeOffset now = clock.GetUtcNow();
         if (_stamped.TimeMs != now.ToUnixTimeMilliseconds())
         {
             Envelope times = new() { Time = now, Due = now + options.DeliverAfter, Expires = now + options.TimeToLive };

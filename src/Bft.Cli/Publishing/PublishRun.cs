@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Diagnostics;
 using System.Threading.Channels;
 using Bft.Cli.Files;
 using Bft.Client;
@@ -28,19 +27,25 @@ internal sealed class PublishRun : IAsyncDisposable
     private readonly Channel<(long First, Task<CertifiedBatch> Certifying)> _batches = Channel.CreateBounded<(long, Task<CertifiedBatch>)>(new BoundedChannelOptions(BatchesMax) { SingleReader = true, SingleWriter = true });
     private readonly Task _following;
     private readonly Task _watching;
-    private readonly long _begun = Stopwatch.GetTimestamp();
+    private readonly TimeProvider _time;
+    private readonly long _begun;
     private long _sent;
     private long _certified;
 
     /// <param name="publisher">Keeps receipts if <paramref name="receipts"/> is given.</param>
     /// <param name="route">Sends through that publisher.</param>
     /// <param name="receipts">Gets each batch's receipt before the batch counts as certified; null for none.</param>
+    /// <param name="time">Measures how long the run takes.</param>
     /// <param name="onCertified">Told of each batch, in order.</param>
-    public PublishRun(Publisher publisher, PublishRoute route, IRecordOutput? receipts, Action<CertifiedBatch, OrderPosition?> onCertified)
+    public PublishRun(
+        Publisher publisher, PublishRoute route, IRecordOutput? receipts, TimeProvider time,
+        Action<CertifiedBatch, OrderPosition?> onCertified)
     {
         _publisher = publisher;
         _route = route;
         _receipts = receipts;
+        _time = time;
+        _begun = time.GetTimestamp();
         _onCertified = onCertified;
         _following = Task.Run(FollowAsync);
         _watching = WatchAsync();
@@ -91,7 +96,7 @@ internal sealed class PublishRun : IAsyncDisposable
     /// <summary>Why the run failed. It is set before <see cref="Failed"/> is cancelled.</summary>
     public Exception? Failure { get; private set; }
 
-    public TimeSpan Elapsed => Stopwatch.GetElapsedTime(_begun);
+    public TimeSpan Elapsed => _time.GetElapsedTime(_begun);
 
     /// <summary>Hands a message over; its bytes are free again when this completes.</summary>
     /// <exception cref="ArgumentException">No batch of this cluster can hold it.</exception>

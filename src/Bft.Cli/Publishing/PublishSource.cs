@@ -86,7 +86,7 @@ internal sealed class PublishSource(Session session)
         LineReader lines = new(input, messageBytesMax);
         if (encoding is null)
         {
-            await LineCheck.RunAsync(lines, messageBytesMax, session.Note, cancellationToken);
+            await LineCheck.RunAsync(lines, messageBytesMax, session.Note, session.Time, cancellationToken);
         }
 
         try

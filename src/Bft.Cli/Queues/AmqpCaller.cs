@@ -46,8 +46,7 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
     /// <exception cref="CommandException">The gateway cannot be reached, or has not answered in time.</exception>
     public async Task<FieldReader> CallAsync(ReadOnlyMemory<byte> method)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
-        limit.CancelAfter(session.Get(Timeout) ?? UsualTimeout);
+        using CancellationTokenSource limit = session.Time.StartTimeout(session.Get(Timeout) ?? UsualTimeout, session.Interrupted);
         try
         {
             await (_stream is null ? ConnectAsync(limit.Token) : Task.CompletedTask);
@@ -82,7 +81,7 @@ internal sealed class AmqpCaller(Session session, string vhost) : IAsyncDisposab
         if (_stream is not null)
         {
             // Without this, the gateway would log a broken connection.
-            using CancellationTokenSource limit = new(TimeSpan.FromSeconds(1));
+            using CancellationTokenSource limit = session.Time.StartTimeout(TimeSpan.FromSeconds(1));
             await CloseAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await _stream.DisposeAsync();
             _stream = null;

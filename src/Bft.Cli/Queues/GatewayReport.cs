@@ -35,7 +35,7 @@ internal sealed record GatewayReport(string Gateway, QueueReport Report, DateTim
     /// <summary>Returns the sentences that a reader needs beside the figures. They are not escaped.</summary>
     public IEnumerable<string> Remarks()
     {
-        string age = Amounts.Age(Report.Time);
+        string age = Amounts.Age(Report.Time, ReadAt);
         if (State == Stopped)
         {
             yield return $"The gateway '{Gateway}' stopped {age} ago.";

@@ -35,12 +35,12 @@ internal static class GatewayReports
 
     /// <summary>Returns the newest report of each of these gateways that has one.</summary>
     public static async Task<List<GatewayReport>> ReadAsync(
-        BftClient client, IEnumerable<string> gateways, CancellationToken cancellationToken)
+        BftClient client, TimeProvider time, IEnumerable<string> gateways, CancellationToken cancellationToken)
     {
         List<GatewayReport> reports = [];
         foreach (string[] some in gateways.Chunk(ReadsAtOnce))
         {
-            GatewayReport?[] read = await Task.WhenAll(some.Select(name => NewestAsync(client, name, cancellationToken)));
+            GatewayReport?[] read = await Task.WhenAll(some.Select(name => NewestAsync(client, time, name, cancellationToken)));
             reports.AddRange(read.OfType<GatewayReport>());
         }
 
@@ -49,7 +49,7 @@ internal static class GatewayReports
 
     /// <summary>Reads the last batch of each stream, because a replaced process may be the last to be stored.</summary>
     private static async Task<GatewayReport?> NewestAsync(
-        BftClient client, string gateway, CancellationToken cancellationToken)
+        BftClient client, TimeProvider time, string gateway, CancellationToken cancellationToken)
     {
         Topic topic = new(BuiltInTopics.GatewayStatus + gateway);
         IReadOnlyList<StreamInfo> streams = await client.GetStreamsAsync(topic, null, cancellationToken);
@@ -78,7 +78,7 @@ internal static class GatewayReports
         await foreach (Delivery delivery in last.WithCancellation(cancellationToken))
         {
             if (delivery.Error == default && client.Cluster.NameOf(delivery.Publisher) == gateway
-                && GatewayReport.TryParse(gateway, delivery.Message.Payload.Span, DateTimeOffset.UtcNow) is { } read
+                && GatewayReport.TryParse(gateway, delivery.Message.Payload.Span, time.GetUtcNow()) is { } read
                 && (newest is null || read.Report.Time >= newest.Report.Time))
             {
                 newest = read;

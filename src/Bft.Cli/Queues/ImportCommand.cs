@@ -80,7 +80,7 @@ internal static class ImportCommand
         foreach (Definition one in vetoed)
         {
             session.Answer($"The {one} stops the import. {one.Veto}");
-            Event(session, "refused", one, fields => fields.WriteString("reason", one.Veto));
+            session.Event(DefinitionEvent.Of("refused", one) with { Reason = one.Veto });
         }
 
         CommandException.ThrowIf(
@@ -106,7 +106,7 @@ internal static class ImportCommand
         if (one.Obstacle is { } reason)
         {
             session.Answer($"The {one} is left out. {reason}");
-            Event(session, "left-out", one, fields => fields.WriteString("reason", reason));
+            session.Event(DefinitionEvent.Of("left-out", one) with { Reason = reason });
             return;
         }
 
@@ -114,27 +114,15 @@ internal static class ImportCommand
         {
             string text = WireText.ToUnicode(value.ToString());
             session.Say($"The {one} gets {argument} '{text}', as at RabbitMQ.");
-            Event(session, "policy", one, fields =>
-            {
-                fields.WriteString("argument", argument);
-                fields.WriteString("value", text);
-            });
+            session.Event(DefinitionEvent.Of("policy", one) with { Argument = argument, Value = text });
         }
 
         foreach (string argument in one.Ignored)
         {
             session.Answer($"The argument {argument} of the {one} has no effect.");
-            Event(session, "no-effect", one, fields => fields.WriteString("argument", argument));
+            session.Event(DefinitionEvent.Of("no-effect", one) with { Argument = argument });
         }
     }
-
-    private static void Event(Session session, string name, Definition one, Action<Utf8JsonWriter> more) => session.Event(name, fields =>
-    {
-        fields.WriteString("kind", one.Kind);
-        fields.WriteString("vhost", one.Vhost);
-        fields.WriteString("name", one.Name);
-        more(fields);
-    });
 
     private static void ReportSums(Session session, List<Definition> all)
     {
@@ -150,13 +138,6 @@ internal static class ImportCommand
             session.Say("Policies apply only to these. A program that creates other queues or exchanges must give them arguments.");
         }
 
-        session.Event("imported", fields =>
-        {
-            fields.WriteNumber("exchanges", exchanges);
-            fields.WriteNumber("queues", queues);
-            fields.WriteNumber("bindings", bindings);
-            fields.WriteNumber("leftOut", leftOut);
-            fields.WriteBoolean("dryRun", isDryRun);
-        });
+        session.Event(new ImportedEvent(exchanges, queues, bindings, leftOut, isDryRun));
     }
 }

@@ -84,12 +84,7 @@ internal static class PurgeCommand
             }
 
             long count = (await gateway.CallAsync(methods[^1].Written)).U32();
-            session.Event(outcome, fields =>
-            {
-                fields.WriteString("vhost", vhost);
-                fields.WriteString("name", session.Get(Name));
-                fields.WriteNumber("messages", count);
-            });
+            session.Event(new QueueEmptiedEvent(outcome, vhost, session.Get(Name), count));
             return count;
         }
         catch (AmqpException error)

@@ -46,14 +46,14 @@ internal static class QueuesCommand
         BftClient client = connection.Client;
 
         // Other commands have a subcommand list, but here that word may be a gateway's name.
-        bool isList = session.Get(GatewayName) is "list" && !connection.MayHold(cluster => cluster.ClientNamed("list", client.Identity) is not null);
+        bool isList = session.Get(GatewayName) is "list" && !connection.MayBeTrue(cluster => cluster.ClientNamed("list", client.Identity) is not null);
         string? only = session.Get(GatewayName) is { } name && !isList ? FullNameOf(connection, name) : null;
         List<string> gateways = only is null
             ? await GatewayReports.FindAsync(client, int.MaxValue, session.Interrupted)
             : [only];
         List<GatewayReport> reports = await BusConnection.CallAsync(
             session, connection, session.Get(Connection.AnswerTime),
-            stop => GatewayReports.ReadAsync(client, gateways, stop),
+            stop => GatewayReports.ReadAsync(client, session.Time, gateways, stop),
             "the gateways' reports could not be read", "The queues are unknown.");
         if (reports.Count > 0)
         {
@@ -74,7 +74,7 @@ internal static class QueuesCommand
     {
         ClientEntry? Find(ClusterFile cluster) => cluster.ClientNamed(name, connection.Client.Identity);
         CommandException.ThrowIf(
-            !connection.MayHold(cluster => Find(cluster) is not null),
+            !connection.MayBeTrue(cluster => Find(cluster) is not null),
             name is "import" or "purge" or "remove"
                 ? $"`bft queues {name}` needs an argument. Try: bft queues {name} --help"
                 : $"no client has the name '{name}'. Without a name, `bft queues` lists all gateways.");
@@ -111,27 +111,12 @@ internal static class QueuesCommand
 
     private static void WriteEvents(Session session, GatewayReport one)
     {
-        session.Event("gateway", fields =>
-        {
-            fields.WriteString("gateway", one.Gateway);
-            fields.WriteString("state", one.State);
-            fields.WriteString("time", one.Report.Time.UtcDateTime);
-            fields.WriteNumber("queues", one.Report.Queues.Count);
-            fields.WriteNumber("omitted", one.Report.Omitted);
-        });
+        session.Event(new GatewayEvent(
+            one.Gateway, one.State, one.Report.Time.UtcDateTime, one.Report.Queues.Count, one.Report.Omitted));
         foreach (QueueFigures queue in one.Report.Queues)
         {
-            session.Event("queue", fields =>
-            {
-                fields.WriteString("gateway", one.Gateway);
-                fields.WriteString("state", one.State);
-                fields.WriteString("vhost", queue.Vhost);
-                fields.WriteString("name", queue.Name);
-                fields.WriteBoolean("durable", queue.Durable);
-                fields.WriteNumber("ready", queue.Ready);
-                fields.WriteNumber("unacked", queue.Unacked);
-                fields.WriteNumber("consumers", queue.Consumers);
-            });
+            session.Event(new QueueEvent(
+                one.Gateway, one.State, queue.Vhost, queue.Name, queue.Durable, queue.Ready, queue.Unacked, queue.Consumers));
         }
     }
 }

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using Bft.Cli.Clusters;
 using Bft.Cli.Output;
 using Bft.Cli.Proofs;
@@ -42,7 +41,7 @@ internal static class CheckCommand
             Session.Warn($"warning: {warning}");
         }
 
-        session.Event("check", fields => Write(fields, folder, cluster));
+        session.Event(EventOf(folder, cluster));
         session.Answer(TerminalText.Lines(session.IsQuiet ? [cluster.Genesis.Cluster.ToString()] : Describe(cluster)));
     }
 
@@ -83,29 +82,25 @@ internal static class CheckCommand
         static string List(IEnumerable<string> names) => string.Join(", ", names.DefaultIfEmpty("none"));
     }
 
-    private static void Write(Utf8JsonWriter fields, ClusterFolder folder, ClusterFile cluster)
-    {
-        fields.WriteBoolean("ok", true);
-        fields.WriteString("cluster", cluster.Genesis.Cluster.ToString());
-        fields.WriteString("name", cluster.Genesis.Name);
-        fields.WriteString("file", folder.ClusterFilePath);
-        fields.WriteNumber("witnesses", cluster.Witnesses.Count);
-        fields.WriteNumber("quorum", cluster.Committee.Size.Quorum);
-        fields.WriteNumber("epoch", cluster.Committee.Epoch.Value);
-        fields.WriteStrings("clients", cluster.Clients.Select(client => client.Name));
-        fields.WriteStrings("topics", cluster.Topics.Select(topic => topic.Pattern));
-        fields.WriteStrings("organisations", cluster.Directory.Organisations.Select(one => one.Name));
-        fields.WriteStrings("warnings", cluster.Warnings.Concat(Signers.Warnings(cluster)));
-        fields.WriteStrings("notes", EntryNotes.Of(cluster).Select(note => note.Text));
-        fields.WriteObjects("entries", Reached(cluster), entry =>
-        {
-            fields.WriteNumber("witness", entry.Index.Value);
-            fields.WriteString("key", entry.Key.ToString());
-            fields.WriteString("address", entry.Address.GetLeftPart(UriPartial.Authority));
-            fields.WriteString("pin", entry.Pin.ToString());
-            fields.WriteString("nextPin", entry.NextPin?.ToString());
-            fields.WriteString("unix", entry.Socket);
-            fields.WriteString("operator", entry.Operator);
-        });
-    }
+    private static CheckEvent EventOf(ClusterFolder folder, ClusterFile cluster) => new(
+        Ok: true,
+        Cluster: cluster.Genesis.Cluster.ToString(),
+        Name: cluster.Genesis.Name,
+        File: folder.ClusterFilePath,
+        Witnesses: cluster.Witnesses.Count,
+        Quorum: cluster.Committee.Size.Quorum,
+        Epoch: cluster.Committee.Epoch.Value,
+        Clients: cluster.Clients.Select(client => client.Name),
+        Topics: cluster.Topics.Select(topic => topic.Pattern),
+        Organisations: cluster.Directory.Organisations.Select(one => one.Name),
+        Warnings: cluster.Warnings.Concat(Signers.Warnings(cluster)),
+        Notes: EntryNotes.Of(cluster).Select(note => note.Text),
+        Entries: Reached(cluster).Select(entry => new WitnessEntryJson(
+            Witness: entry.Index.Value,
+            Key: entry.Key.ToString(),
+            Address: entry.Address.GetLeftPart(UriPartial.Authority),
+            Pin: entry.Pin.ToString(),
+            NextPin: entry.NextPin?.ToString(),
+            Unix: entry.Socket,
+            Operator: entry.Operator)));
 }

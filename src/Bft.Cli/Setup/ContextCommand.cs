@@ -79,7 +79,7 @@ internal static class ContextCommand
         foreach ((string name, NamedContext context) in file.Contexts.OrderBy(one => one.Key, StringComparer.Ordinal))
         {
             table.Add(IsCurrent(file, name) ? "*" : "", name, context.Cluster, context.Identity ?? "");
-            WriteJson(session, file, name);
+            session.Event(EventOf(file, name));
         }
 
         table.Show(session, "There are no contexts. `bft context add` creates one.");
@@ -90,15 +90,12 @@ internal static class ContextCommand
     private static void Report(Session session, ContextFile file, string name, string what)
     {
         session.Say($"✓ The context '{name}' {what}.");
-        WriteJson(session, file, name);
+        session.Event(EventOf(file, name));
     }
 
-    private static void WriteJson(Session session, ContextFile file, string name) => session.Event("context", fields =>
+    private static ContextEvent EventOf(ContextFile file, string name)
     {
-        fields.WriteString("name", name);
-        fields.WriteBoolean("current", IsCurrent(file, name));
-        fields.WriteString("cluster", file.Contexts[name].Cluster);
-        fields.WriteString("identity", file.Contexts[name].Identity);
-        fields.WriteString("data", file.Contexts[name].Data);
-    });
+        NamedContext context = file.Contexts[name];
+        return new ContextEvent(name, IsCurrent(file, name), context.Cluster, context.Identity, context.Data);
+    }
 }

@@ -58,13 +58,7 @@ internal static class IdentityCommand
         string? proof = DirectoryNames.WhyNoClient(full) is null
             ? DirectoryFileWriter.ProofOf(ClientKeys.Sign(path, permissions, full, cluster))
             : null;
-        session.Event("identity", fields =>
-        {
-            fields.WriteString("name", given);
-            fields.WriteString("key", key.ToString());
-            fields.WriteString("file", path);
-            fields.WriteString("proof", proof);
-        });
+        session.Event(new IdentityEvent(given, key.ToString(), path, proof));
         if (!session.IsJson && !session.Get(Show))
         {
             session.Note($"Created {path}. Keep it secret: anyone who has it can act as {given}.");

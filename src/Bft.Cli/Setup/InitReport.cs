@@ -11,15 +11,13 @@ internal static class InitReport
     public static void Print(Session session, string directory, ClusterFile file, Members members)
     {
         string path = Path.Combine(directory, ClusterFolder.ClusterFileName);
-        session.Event("cluster", fields =>
-        {
-            fields.WriteString("cluster", file.Genesis.Cluster.ToString());
-            fields.WriteString("file", path);
-            fields.WriteNumber("witnesses", file.Witnesses.Count);
-            fields.WriteNumber("quorum", file.Committee.Size.Quorum);
-            fields.WriteStrings("clients", file.Clients.Select(client => client.Name));
-            fields.WriteStrings("organisations", file.Directory.Organisations.Select(one => one.Name));
-        });
+        session.Event(new NewClusterEvent(
+            Cluster: file.Genesis.Cluster.ToString(),
+            File: path,
+            Witnesses: file.Witnesses.Count,
+            Quorum: file.Committee.Size.Quorum,
+            Clients: file.Clients.Select(client => client.Name),
+            Organisations: file.Directory.Organisations.Select(one => one.Name)));
 
         session.Say(TerminalText.Lines(Lines(directory, Screen.Quoted(path), file, members)));
         if (file.Clients.Count == 0 && !file.Directory.IsUsed)

@@ -18,7 +18,7 @@ internal static class MessageOutput
 
         // Opening a named pipe waits for its reader, and cannot be cancelled.
         IRecordOutput output = await Task.Run<IRecordOutput>(() => hasCursor
-            ? new AppendedFile(path, holdsLines: format != MessageFormat.Raw) { Stop = session.Interrupted }
+            ? new AppendedFile(path, hasLines: format != MessageFormat.Raw) { Stop = session.Interrupted }
             : new ReplacedFile(path, "the output file", flushesEachWrite: false) { KeepsUnwritten = true }).WaitAsync(session.Interrupted);
         if (output is AppendedFile { RemovedBytes: > 0 and long removed })
         {

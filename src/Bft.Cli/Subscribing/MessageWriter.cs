@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
-using System.Text.Json;
 using Bft.Cli.Files;
 using Bft.Cli.Messaging;
 using Bft.Cli.Output;
@@ -42,12 +41,13 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
     private readonly IncrementalHash _digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly ConcurrentQueue<SlotsSkipped> _skipped = new();
     private (PublicKey Key, string? Name) _named;
+    private (StreamId Id, string Stream, string Publisher)? _spelled;
     private readonly Signal _skip = new();
     private JsonLines? _json;
     private volatile bool _isBusy;
 
     /// <summary>Whether text says that a position is one in an order, because its reader has not asked for either kind.</summary>
-    public bool MarksOrder { get; init; }
+    public bool LabelsOrder { get; init; }
 
     /// <summary>Something was written and is not flushed yet: whoever reads it may be slow. On any thread.</summary>
     public bool IsBusy => _isBusy;
@@ -195,8 +195,8 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
             : delivery.Error == DecodeError.None ? PayloadText.AsLine(delivery.Message.Payload.Span)
             : $"(malformed message: {delivery.Error})";
         long batch = delivery.OrderPosition?.Batch ?? (long)delivery.Sequence.Value;
-        string mark = MarksOrder && delivery.OrderPosition is not null ? "order " : "";
-        string line = string.Create(CultureInfo.InvariantCulture, $"{NameOf(delivery.Publisher)} {mark}{batch}:{delivery.Position}  {text}\n");
+        string label = LabelsOrder && delivery.OrderPosition is not null ? "order " : "";
+        string line = string.Create(CultureInfo.InvariantCulture, $"{NameOf(delivery.Publisher)} {label}{batch}:{delivery.Position}  {text}\n");
         _pending.Write(Encoding.UTF8.GetBytes(line));
     }
 
@@ -204,43 +204,38 @@ internal sealed class MessageWriter(IRecordOutput output, MessageFormat format, 
     {
         while (_skipped.TryDequeue(out SlotsSkipped? skipped))
         {
-            Json.Write("skipped", fields =>
-            {
-                fields.WriteString(skipped.IsOfOrder ? "order" : "stream", skipped.Stream.ToString());
-                fields.WriteNumber("first", skipped.First.Value);
-                fields.WriteNumber("floor", skipped.Floor.Value);
-                if (skipped.IsWithheld)
-                {
-                    fields.WriteBoolean("withheld", true);
-                }
-            });
+            Json.Write(new SkippedEvent(
+                Stream: skipped.IsOfOrder ? null : skipped.Stream.ToString(),
+                Order: skipped.IsOfOrder ? skipped.Stream.ToString() : null,
+                First: skipped.First.Value,
+                Floor: skipped.Floor.Value,
+                Withheld: skipped.IsWithheld));
         }
     }
 
-    private void WriteJson(ShownMessage delivery, ReceivedMessage? decoded) => Json.Write("message", fields => Describe(fields, delivery, decoded));
-
-    private void Describe(Utf8JsonWriter fields, in ShownMessage delivery, ReceivedMessage? decoded)
+    private void WriteJson(in ShownMessage delivery, ReceivedMessage? decoded)
     {
-        MessageJson.WritePublisher(fields, delivery.Publisher, FindName(delivery.Publisher));
-        MessageJson.WritePosition(fields, new MessagePosition(delivery.Stream, delivery.Sequence, delivery.Position));
-        if (delivery.OrderPosition is { } position)
+        // Most messages follow one of the same stream, and spelling the keys again would cost as much as writing them.
+        if (_spelled is not { } spelled || spelled.Id != delivery.Stream)
         {
-            fields.WriteString("orderPosition", position.ToString());
+            spelled = (delivery.Stream, delivery.Stream.ToString(), delivery.Publisher.ToString());
+            _spelled = spelled;
         }
 
-        fields.WriteBoolean("redelivery", delivery.IsRedelivery);
-        fields.WriteBoolean("possibleRepeat", delivery.IsPossibleRepeat);
-        if (delivery.Error != DecodeError.None)
-        {
-            fields.WriteString("error", delivery.Error.ToString());
-        }
-        else if (decoded is not null)
-        {
-            MessageJson.Write(fields, decoded);
-        }
-        else
-        {
-            MessageJson.Write(fields, delivery.Message);
-        }
+        bool isMalformed = delivery.Error != DecodeError.None;
+        ContentJson content = decoded is null ? new(delivery.Message) : new(decoded);
+        Json.Write(new MessageEvent(
+            Event: "message",
+            Publisher: spelled.Publisher,
+            Name: FindName(delivery.Publisher),
+            Stream: spelled.Stream,
+            Sequence: delivery.Sequence.Value,
+            Position: delivery.Position,
+            OrderPosition: delivery.OrderPosition?.ToString(),
+            Redelivery: delivery.IsRedelivery,
+            PossibleRepeat: delivery.IsPossibleRepeat,
+            Deliveries: null,
+            Error: isMalformed ? delivery.Error.ToString() : null,
+            Content: isMalformed ? null : content));
     }
 }

@@ -11,15 +11,17 @@ internal sealed class MissingTopic : IAsyncDisposable
 {
     private readonly CancellationTokenSource _ending;
     private readonly Task _asking;
+    private readonly TimeProvider _time;
 
     public MissingTopic(Session session, Connection connection, Topic topic)
     {
+        _time = session.Time;
         _ending = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
         _asking = session.IsQuiet ? Task.CompletedTask : AskAsync(session, connection, topic, _ending.Token);
     }
 
     /// <summary>Gives the witnesses a moment to answer. A command calls it before it reports an empty result.</summary>
-    public async Task WaitAsync() => await _asking.WaitAsync(TimeSpan.FromSeconds(2)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    public async Task WaitAsync() => await _asking.EndsWithinAsync(TimeSpan.FromSeconds(2), _time);
 
     public async ValueTask DisposeAsync()
     {

@@ -63,8 +63,8 @@ internal static class StartOptions
         {
             From = session.Get(From) is Latest ? StartFrom.Latest : StartFrom.Earliest,
             Tail = session.Get(Tail),
-            Since = session.Get(Since) is { } since ? TimeOf(since, DateTimeOffset.UtcNow)
-                : session.Get(From) is { } from && IsTime(from) ? TimeOf(from, DateTimeOffset.UtcNow, "--from")
+            Since = session.Get(Since) is { } since ? TimeOf(since, session.Now)
+                : session.Get(From) is { } from && IsTime(from) ? TimeOf(from, session.Now, "--from")
                 : null,
         };
     }

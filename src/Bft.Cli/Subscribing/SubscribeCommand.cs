@@ -86,7 +86,7 @@ internal static class SubscribeCommand
         connection.Watch.OnSkipped = writer.Skip;
 
         // A slow reader of the output is no silent topic.
-        await using Patience patience = new(
+        await using IdleTimeout idleTimeout = new(
             connection.Watch, session.Get(MessageLoop.Timeout), null, () => !writer.IsBusy, "no message arrived", session.Interrupted)
         {
             IsUnwanted = () => output is StandardRecords && StandardOutput.IsUnread,
@@ -94,14 +94,14 @@ internal static class SubscribeCommand
         bool hasAll;
         try
         {
-            hasAll = await new SubscribeRun(session, writer, patience, receipts).ReadAsync(connection, topic, options, count ?? long.MaxValue);
+            hasAll = await new SubscribeRun(session, writer, idleTimeout, receipts).ReadAsync(connection, topic, options, count ?? long.MaxValue);
             if (hasAll && output is ReplacedFile { IsWritten: false })
             {
                 output.Write([]); // All payloads were empty.
             }
 
             // Losing the witnesses may have cut the output short, so the earlier file is then kept.
-            if (hasAll || patience.Failure is null or { Code: ExitCode.Timeout })
+            if (hasAll || idleTimeout.Failure is null or { Code: ExitCode.Timeout })
             {
                 (output as ReplacedFile)?.Complete();
             }
@@ -119,7 +119,7 @@ internal static class SubscribeCommand
             return;
         }
 
-        if (patience.Failure is { } failure)
+        if (idleTimeout.Failure is { } failure)
         {
             throw new CommandException(failure.Code, $"{failure.Message} {Delivered(writer)}{MessageOutput.WhereIsPrevious(output)}");
         }
@@ -154,12 +154,6 @@ internal static class SubscribeCommand
             return;
         }
 
-        session.Json.Write("end", fields =>
-        {
-            fields.WriteNumber("messages", writer.Count);
-            fields.WriteNumber("unreadable", writer.Unreadable);
-            fields.WriteNumber("bytes", writer.Bytes);
-            fields.WriteString("sha256", writer.Sha256);
-        });
+        session.Event(new EndEvent(writer.Count, writer.Unreadable, writer.Bytes, writer.Sha256));
     }
 }

@@ -8,7 +8,7 @@ using Bft.Protocol.Model;
 namespace Bft.Cli.Subscribing;
 
 /// <summary>Passes a topic's messages to the writer, and moves the cursor past those that are written.</summary>
-internal sealed class SubscribeRun(Session session, MessageWriter writer, Patience patience, SavedReceipts? receipts)
+internal sealed class SubscribeRun(Session session, MessageWriter writer, IdleTimeout idleTimeout, SavedReceipts? receipts)
 {
     private bool _hasNotedEscapes;
 
@@ -20,14 +20,14 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
         {
             await using MessageBus bus = connection.CreateBus();
             await using MessageReader reader = await MessageReader.OpenAsync(
-                bus, topic, options, session.Get(SubscribeOptions.Dedupe) ?? 0, patience.Token);
+                bus, topic, options, session.Get(SubscribeOptions.Dedupe) ?? 0, idleTimeout.Token);
             NoteStart(reader.Subscription, options);
             await ReadAsync(reader, count);
             return true;
         }
-        catch (OperationCanceledException) when (patience.Token.IsCancellationRequested)
+        catch (OperationCanceledException) when (idleTimeout.Token.IsCancellationRequested)
         {
-            return patience.WasUnwanted ? throw new ClosedOutputException() : false;
+            return idleTimeout.WasUnwanted ? throw new ClosedOutputException() : false;
         }
     }
 
@@ -36,18 +36,18 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
         try
         {
             // Reading message by message tells the cursor that the rest of the last batch was never seen.
-            using CancellationTokenSource reading = CancellationTokenSource.CreateLinkedTokenSource(patience.Token);
+            using CancellationTokenSource reading = CancellationTokenSource.CreateLinkedTokenSource(idleTimeout.Token);
             await using IAsyncEnumerator<Delivery> deliveries = reader.Subscription.GetAsyncEnumerator(reading.Token);
             while (await FlushingAsync(deliveries.MoveNextAsync(), reading))
             {
                 Delivery delivery = deliveries.Current;
-                await reader.FetchMissingPartsAsync(delivery, patience.Token);
+                await reader.FetchMissingPartsAsync(delivery, idleTimeout.Token);
                 if (reader.TryDecode(delivery, out ReceivedMessage? decoded))
                 {
                     if (decoded?.Error is { } error && (session.Has(SubscribeOptions.Cursor) || session.Get(SubscribeOptions.Raw)))
                     {
                         writer.Flush();
-                        await reader.RequireKeyAsync(delivery, error, patience.Token);
+                        await reader.RequireKeyAsync(delivery, error, idleTimeout.Token);
                         LargeOutput.RequireParts(session, decoded);
                     }
 
@@ -72,7 +72,7 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
 
             await CommitAsync(reader);
         }
-        catch (OperationCanceledException) when (!patience.WasUnwanted && receipts is not { Unwanted: > 0 })
+        catch (OperationCanceledException) when (!idleTimeout.WasUnwanted && receipts is not { Unwanted: > 0 })
         {
             await CommitAsync(reader);
             throw;
@@ -109,7 +109,7 @@ internal sealed class SubscribeRun(Session session, MessageWriter writer, Patien
     /// <summary>R3: messages are written first and committed afterwards, so a crash in between repeats them.</summary>
     private async Task CommitAsync(MessageReader reader)
     {
-        patience.OnProgress();
+        idleTimeout.OnProgress();
         writer.Flush();
         await (receipts?.SaveAsync() ?? Task.CompletedTask);
         await reader.CommitAsync();

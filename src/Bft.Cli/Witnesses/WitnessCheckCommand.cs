@@ -62,23 +62,13 @@ internal static class WitnessCheckCommand
             session.Answer($"Topic '{topic}': {Counted.Of(records, "record", "records")} cannot be read.");
         }
 
-        session.Event("checked", fields =>
-        {
-            fields.WriteBoolean("ok", findings.Unreadable.Count == 0);
-            fields.WriteNumber("witness", report.Witness.Value);
-            fields.WriteNumber("epoch", report.Epoch);
-            fields.WriteNumber("topics", report.Topics);
-            fields.WriteNumber("batches", report.Batches);
-            fields.WriteObjects("files", findings.Files, file =>
-            {
-                fields.WriteString("file", file.Key);
-                fields.WriteString("problem", file.Value);
-            });
-            fields.WriteObjects("unreadable", findings.Unreadable, topic =>
-            {
-                fields.WriteString("topic", topic.Key.Name);
-                fields.WriteNumber("records", topic.Value);
-            });
-        });
+        session.Event(new CheckedEvent(
+            Ok: findings.Unreadable.Count == 0,
+            Witness: report.Witness.Value,
+            Epoch: report.Epoch,
+            Topics: report.Topics,
+            Batches: report.Batches,
+            Files: findings.Files.Select(file => new DamagedFileJson(file.Key, file.Value)),
+            Unreadable: findings.Unreadable.Select(topic => new UnreadableTopicJson(topic.Key.Name, topic.Value))));
     }
 }

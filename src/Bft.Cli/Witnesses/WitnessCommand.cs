@@ -75,13 +75,8 @@ internal static class WitnessCommand
         CommandException.ThrowIf(organisation is not null && !DirectoryNames.IsPart(organisation),
             $"--organisation: {DirectoryNames.PartAdvice}");
         WitnessEntry witness = Make(directory, file, address, organisation, HostOptions.KeyPermissionsOf(session));
-        session.Event("witness", fields =>
-        {
-            fields.WriteString("address", address.GetLeftPart(UriPartial.Authority));
-            fields.WriteString("key", witness.Key.ToString());
-            fields.WriteString("pin", witness.Pin.ToString());
-            fields.WriteString("file", file);
-        });
+        session.Event(new NewWitnessEvent(
+            address.GetLeftPart(UriPartial.Authority), witness.Key.ToString(), witness.Pin.ToString(), file));
         session.Say($"""
             Created a witness for {PlainText.Escape(address.GetLeftPart(UriPartial.Authority))} in {PlainText.Escape(directory)}.
               witness.yaml          public; send it to whoever runs `bft init --from`
@@ -109,11 +104,7 @@ internal static class WitnessCommand
         Crypto.PublicKey key = File.Exists(next)
             ? NewKeys.PublicKeyIn(next, permissions)
             : NewFiles.Create(Path.GetDirectoryName(Path.GetFullPath(next))!, files => NewKeys.AddKey(files, Path.GetFullPath(next)));
-        session.Event("nextKey", fields =>
-        {
-            fields.WriteString("key", key.ToString());
-            fields.WriteString("file", next);
-        });
+        session.Event(new NextKeyEvent(key.ToString(), next));
         session.Answer(session.IsQuiet ? key.ToString() : $"The next key is in {next}. Its public key is {key}");
         session.Say($"""
 

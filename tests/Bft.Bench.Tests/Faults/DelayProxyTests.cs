@@ -8,12 +8,12 @@ namespace Bft.Bench.Tests.Faults;
 
 public sealed class DelayProxyTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan TestTimeout = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task Bytes_arrive_whole_in_order_and_as_late_as_asked_each_way()
     {
-        using CancellationTokenSource deadline = new(Patience);
+        using CancellationTokenSource deadline = new(TestTimeout);
         using TcpListener target = new(IPAddress.Loopback, 0);
         target.Start();
         int port = FreePorts.Take(1)[0];

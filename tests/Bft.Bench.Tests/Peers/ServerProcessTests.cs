@@ -7,7 +7,7 @@ namespace Bft.Bench.Tests.Peers;
 
 public sealed class ServerProcessTests : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan TestTimeout = TimeSpan.FromSeconds(60);
     private static readonly Dictionary<string, string> NoMore = [];
 
     private readonly string _log = Path.GetTempFileName();
@@ -17,7 +17,7 @@ public sealed class ServerProcessTests : IDisposable
     [Fact]
     public async Task It_ends_with_all_that_it_started()
     {
-        using CancellationTokenSource deadline = new(Patience);
+        using CancellationTokenSource deadline = new(TestTimeout);
         ServerProcess server = ServerProcess.Start(ServerProcess.Find("sh")!, ["-c", "sleep 3600 & echo $!; wait"], NoMore, _log);
         int sleeper;
         while (!int.TryParse(await File.ReadAllTextAsync(_log, deadline.Token), CultureInfo.InvariantCulture, out sleeper))
@@ -41,7 +41,7 @@ public sealed class ServerProcessTests : IDisposable
     {
         await using ServerProcess server = ServerProcess.Start(ServerProcess.Find("sh")!, ["-c", "echo no luck today"], NoMore, _log);
 
-        PeerFailedException error = await Assert.ThrowsAsync<PeerFailedException>(() => server.WhenListeningAsync(FreePorts.Take(1)[0], Patience, CancellationToken.None));
+        PeerFailedException error = await Assert.ThrowsAsync<PeerFailedException>(() => server.WhenListeningAsync(FreePorts.Take(1)[0], TestTimeout, CancellationToken.None));
 
         Assert.Contains("ended: no luck today", error.Message, StringComparison.Ordinal);
     }

@@ -5,7 +5,7 @@ namespace Bft.Bench.Tests.Peers;
 
 public sealed class TallyTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan TestTimeout = TimeSpan.FromSeconds(60);
 
     private readonly Payloads _payloads = new(1, 100);
     private readonly Tally _tally;
@@ -24,7 +24,7 @@ public sealed class TallyTests
         Assert.NotSame(waiting, await Task.WhenAny(waiting, Task.Delay(200)));
         _tally.OnAcked(10);
 
-        await waiting.WaitAsync(Patience);
+        await waiting.WaitAsync(TestTimeout);
         Assert.Equal((80, 10), (_tally.Sent, _tally.Acked));
     }
 
@@ -37,7 +37,7 @@ public sealed class TallyTests
 
         _tally.OnAcked(1);
 
-        await waiting.WaitAsync(Patience);
+        await waiting.WaitAsync(TestTimeout);
     }
 
     [Fact]
@@ -47,11 +47,11 @@ public sealed class TallyTests
         using CancellationTokenSource end = new();
         Task waiting = Task.Run(() => _tally.WaitForRoom(1, end.Token));
         await end.CancelAsync();
-        await waiting.WaitAsync(Patience);
+        await waiting.WaitAsync(TestTimeout);
 
         waiting = Task.Run(() => _tally.WaitForRoom(1, CancellationToken.None));
         _tally.Fail(new PeerFailedException("gone"));
-        await waiting.WaitAsync(Patience);
+        await waiting.WaitAsync(TestTimeout);
     }
 
     [Theory]
@@ -64,7 +64,7 @@ public sealed class TallyTests
 
         _tally.OnAcked(count);
 
-        await Assert.ThrowsAsync<PeerFailedException>(() => _tally.Failed.WaitAsync(Patience));
+        await Assert.ThrowsAsync<PeerFailedException>(() => _tally.Failed.WaitAsync(TestTimeout));
         Assert.Equal(2, _tally.Acked);
     }
 
@@ -78,7 +78,7 @@ public sealed class TallyTests
 
         _tally.OnDelivered(message);
 
-        PeerFailedException error = await Assert.ThrowsAsync<PeerFailedException>(() => _tally.Failed.WaitAsync(Patience));
+        PeerFailedException error = await Assert.ThrowsAsync<PeerFailedException>(() => _tally.Failed.WaitAsync(TestTimeout));
         Assert.Contains(problem, error.Message, StringComparison.Ordinal);
         Assert.Equal(0, _tally.Delivered);
     }
@@ -92,7 +92,7 @@ public sealed class TallyTests
 
         _tally.OnDelivered(Message(1));
 
-        await Assert.ThrowsAsync<PeerFailedException>(() => _tally.Failed.WaitAsync(Patience));
+        await Assert.ThrowsAsync<PeerFailedException>(() => _tally.Failed.WaitAsync(TestTimeout));
     }
 
     [Fact]

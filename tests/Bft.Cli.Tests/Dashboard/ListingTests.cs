@@ -15,7 +15,7 @@ public sealed class ListingTests
         string[] others = ["keys2", .. Enumerable.Range(10, 30).Select(number => $"t{number}")];
         TopicPage listed = new([.. own.Concat(others).Select(name => new TopicInfo(new Topic(name), 1, 1, 1, 1, default, false))], null);
 
-        TopicPage page = TopicListing.Cut(listed, hidesOwn: true);
+        TopicPage page = TopicListing.FirstPageOf(listed, hidesOwn: true);
 
         Assert.Equal(others[..TopicListing.PageLength], page.Topics.Select(one => one.Topic.Name));
         Assert.Equal(others[TopicListing.PageLength - 1], page.Next);

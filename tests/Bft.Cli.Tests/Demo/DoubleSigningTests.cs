@@ -13,7 +13,7 @@ public sealed class DoubleSigningTests
     [Fact]
     public async Task The_demo_provokes_its_conflict_at_the_first_attempt_every_time()
     {
-        await using DemoCluster demo = new(isKept: false);
+        await using DemoCluster demo = new(isKept: false, TimeProvider.System);
         demo.Make();
         BftProcess[] witnesses = [.. Enumerable.Range(0, DemoCluster.Count)
             .Select(index => BftProcess.Start(WitnessProcess.Arguments(demo.Folder.ClusterFilePath, index)))];

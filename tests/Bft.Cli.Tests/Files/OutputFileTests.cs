@@ -74,7 +74,7 @@ public sealed class OutputFileTests : IDisposable
             marker.Begin(6, 13, "first\nsecond\n"u8);
         }
 
-        Assert.Equal(kept + "next", AppendTo(found, holdsLines: false));
+        Assert.Equal(kept + "next", AppendTo(found, hasLines: false));
         Assert.Equal(["out"], Names);
     }
 
@@ -84,14 +84,14 @@ public sealed class OutputFileTests : IDisposable
     [InlineData("{\"event\":\"a\"}", "{\"event\":\"a\"}\n")]
     [InlineData("a heading", "a heading\n")]
     public void A_line_is_never_joined_to_an_unended_one(string found, string kept) =>
-        Assert.Equal(kept + "next", AppendTo(found, holdsLines: true));
+        Assert.Equal(kept + "next", AppendTo(found, hasLines: true));
 
     [Fact]
     public void Two_runs_cannot_append_to_one_file()
     {
-        using AppendedFile first = new(Out, holdsLines: true);
+        using AppendedFile first = new(Out, hasLines: true);
 
-        Assert.Contains("in use", Assert.Throws<CommandException>(() => new AppendedFile(Out, holdsLines: true)).Message, StringComparison.Ordinal);
+        Assert.Contains("in use", Assert.Throws<CommandException>(() => new AppendedFile(Out, hasLines: true)).Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -109,7 +109,7 @@ public sealed class OutputFileTests : IDisposable
             new Func<IDisposable>[]
             {
                 () => new ReplacedFile(path, "the file", flushesEachWrite: true),
-                () => new AppendedFile(path, holdsLines: true),
+                () => new AppendedFile(path, hasLines: true),
                 () => InputFile.Open(path, "the file", ExitCode.Usage),
             },
             open => Assert.Contains(cause, Assert.Throws<CommandException>(open).Message, StringComparison.Ordinal));
@@ -126,10 +126,10 @@ public sealed class OutputFileTests : IDisposable
         Assert.StartsWith("cannot write the file /dev/full: no space is left", full.Message, StringComparison.Ordinal);
     }
 
-    private string AppendTo(string content, bool holdsLines)
+    private string AppendTo(string content, bool hasLines)
     {
         _folder.Write("out", Encoding.UTF8.GetBytes(content));
-        using (AppendedFile file = new(Out, holdsLines))
+        using (AppendedFile file = new(Out, hasLines))
         {
             file.Write("next"u8);
         }

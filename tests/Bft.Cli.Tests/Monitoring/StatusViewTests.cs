@@ -40,7 +40,7 @@ public sealed class StatusViewTests
         using MemoryStream output = new();
         using JsonLines json = new(output);
 
-        new StatusView(file, [new WitnessHealth(new WitnessIndex(2), status, null, TimeSpan.FromMilliseconds(17))]).Write(json);
+        new StatusView(file, [new WitnessHealth(new WitnessIndex(2), status, null, TimeSpan.FromMilliseconds(17))], DateTimeOffset.UtcNow).Write(json);
 
         Assert.Equal(
             $$"""
@@ -63,7 +63,7 @@ public sealed class StatusViewTests
         IAnsiConsole console = AnsiConsole.Create(new AnsiConsoleSettings { Out = new AnsiConsoleOutput(written), Ansi = AnsiSupport.No });
         console.Profile.Width = 200;
         StatusView view = new(cluster.Folder.Load(), [.. Enumerable.Range(0, 4).Select(index => new WitnessHealth(
-            new WitnessIndex(index), index < states.Length ? new StatusFrame(new WitnessIndex(index), states[index], "") : null, null, default))]);
+            new WitnessIndex(index), index < states.Length ? new StatusFrame(new WitnessIndex(index), states[index], "") : null, null, default))], DateTimeOffset.UtcNow);
 
         view.Show(console);
 
@@ -84,7 +84,7 @@ public sealed class StatusViewTests
             new WitnessIndex(index),
             new StatusFrame(new WitnessIndex(index), WitnessState.Serving, "") { DamagedCount = index < damaged ? 1 : 0 },
             null,
-            default))]);
+            default))], DateTimeOffset.UtcNow);
 
         view.Show(console);
 
@@ -105,7 +105,7 @@ public sealed class StatusViewTests
             new WitnessHealth(new WitnessIndex(0), null, Hostile, default),
             .. Enumerable.Range(1, 3).Select(index => new WitnessHealth(
                 new WitnessIndex(index), new StatusFrame(new WitnessIndex(index), WitnessState.Stalled, Hostile), null, default)),
-        ]);
+        ], DateTimeOffset.UtcNow);
 
         view.Show(console);
 
@@ -131,7 +131,7 @@ public sealed class StatusViewTests
         IAnsiConsole console = AnsiConsole.Create(new AnsiConsoleSettings { Out = new AnsiConsoleOutput(written), Ansi = AnsiSupport.No });
         console.Profile.Width = width;
 
-        new StatusView(file, answers).Show(console);
+        new StatusView(file, answers, DateTimeOffset.UtcNow).Show(console);
 
         string[] lines = written.ToString().Split('\n');
         Assert.All(lines, line => Assert.True(line.Length <= width, line));

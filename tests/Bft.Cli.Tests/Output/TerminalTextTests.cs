@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 
 namespace Bft.Cli.Tests.Output;
@@ -27,14 +28,15 @@ public sealed class TerminalTextTests
         using MemoryStream output = new();
         using JsonLines json = new(output);
 
-        json.Write("test", fields => fields.WriteString("text", value));
-        json.Write("test", fields => fields.WriteString("text", Encoding.UTF8.GetBytes(value)));
+        json.Write(new ErrorEvent(1, value));
+        json.Write(new MessageEvent(
+            "message", "", null, "", 0, 0, null, false, null, null, null, new ContentJson(new Message(Encoding.UTF8.GetBytes(value)))));
 
-        Assert.All(Encoding.UTF8.GetString(output.ToArray()).TrimEnd('\n').Split('\n'), line =>
+        Assert.All(Encoding.UTF8.GetString(output.ToArray()).TrimEnd('\n').Split('\n'), (line, index) =>
         {
             Assert.DoesNotContain(line, PlainText.NeedsEscape);
             Assert.Contains("é€ب", line, StringComparison.Ordinal);
-            Assert.Equal(value, JsonElement.Parse(line).GetProperty("text").GetString());
+            Assert.Equal(value, JsonElement.Parse(line).GetProperty(index == 0 ? "message" : "payload").GetString());
         });
     }
 

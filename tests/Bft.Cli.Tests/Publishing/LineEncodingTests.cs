@@ -99,7 +99,7 @@ public sealed class LineEncodingTests
     private static async Task<byte[]> CheckAsync(byte[] input)
     {
         LineReader lines = new(new MemoryStream(input), 1000);
-        await LineCheck.RunAsync(lines, 1000, note => Assert.Fail(note.ToString()), CancellationToken.None);
+        await LineCheck.RunAsync(lines, 1000, note => Assert.Fail(note.ToString()), TimeProvider.System, CancellationToken.None);
         return lines.Unread.ToArray();
     }
 

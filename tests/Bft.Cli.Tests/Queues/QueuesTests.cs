@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Bft.Cli.Dashboard;
+using Bft.Cli.Dashboard.Answers;
 using Bft.Cli.Queues;
 using Bft.Cli.Tests.Output;
 using Bft.Cli.Tests.Support;
@@ -49,7 +50,8 @@ public sealed class QueuesTests
     [Fact]
     public void The_dashboard_shows_the_longest_queues_in_the_order_of_the_report()
     {
-        JsonObject page = QueueViews.PageOf([ReportOf(isRunning: true, queues: 60, age: 0)], hasMoreGateways: false);
+        QueuesAnswer answer = QueueViews.PageOf([ReportOf(isRunning: true, queues: 60, age: 0)], hasMoreGateways: false);
+        JsonNode page = JsonNode.Parse(AnswerJson.Serialize(answer))!;
 
         Assert.Equal(Enumerable.Range(10, 50), page["queues"]!.AsArray().Select(row => (int)(long)row!["ready"]!));
         Assert.Equal(@"q\x1b10", (string?)page["queues"]![0]!["name"]);

@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using System.Globalization;
+using Bft.Bench.Measuring;
 using Bft.Bench.Results;
 using Bft.Cli;
 using Bft.Cli.Output;
@@ -24,17 +24,8 @@ internal sealed class BenchView : IBenchOutput
         if (session.IsJson && isMachineShown)
         {
             Machine here = Machine.Here();
-            session.Json.Write("machine", fields =>
-            {
-                fields.WriteString("processor", here.Processor);
-                fields.WriteNumber("cores", here.Cores);
-                fields.WriteNumber("memoryMebibytes", here.MemoryMebibytes);
-                fields.WriteString("runtime", here.Runtime);
-                fields.WriteString("commit", here.Commit);
-                fields.WriteString("date", here.Date);
-                fields.WriteString("hashing", Merkle.HashMethod);
-                fields.WriteBoolean("native", here.IsNative);
-            });
+            session.Event(new MachineEvent(
+                here.Processor, here.Cores, here.MemoryMebibytes, here.Runtime, here.Commit, here.Date, Merkle.HashMethod, here.IsNative));
         }
     }
 
@@ -49,7 +40,7 @@ internal sealed class BenchView : IBenchOutput
         get
         {
             Step step = _step;
-            double share = Math.Min(1, Stopwatch.GetElapsedTime(step.Begun) / (step.Time ?? TimeSpan.MaxValue));
+            double share = Math.Min(1, Monotonic.Since(step.Begun) / (step.Time ?? TimeSpan.MaxValue));
             string bar = new string('█', (int)(share * BarWidth)).PadRight(BarWidth, '░');
             return step.Time is null ? step.What : $"{bar} {step.What}";
         }
@@ -57,7 +48,7 @@ internal sealed class BenchView : IBenchOutput
 
     public void Doing(string what, TimeSpan? time = null)
     {
-        _step = new Step(what + " …", time, Stopwatch.GetTimestamp());
+        _step = new Step(what + " …", time, Monotonic.Now);
         if (LogsSteps)
         {
             _session.Note(_step.What);
@@ -69,27 +60,19 @@ internal sealed class BenchView : IBenchOutput
     public void Noted(string sentence)
     {
         _session.Note(sentence);
-        if (_session.IsJson)
-        {
-            _session.Json.Write("note", fields => fields.WriteString("message", sentence));
-        }
+        _session.Event(new NoteEvent(sentence));
     }
 
     public void Measured(BenchCase measured)
     {
         _cases.Add(measured);
-        if (_session.IsJson)
+        CaseEvent line = new(measured.Workload, measured.Name);
+        foreach (Figure figure in measured.Figures.Where(figure => double.IsFinite(figure.Value)))
         {
-            _session.Json.Write("bench", fields =>
-            {
-                fields.WriteString("workload", measured.Workload);
-                fields.WriteString("case", measured.Name);
-                foreach (Figure figure in measured.Figures.Where(figure => double.IsFinite(figure.Value)))
-                {
-                    fields.WriteNumber(figure.Name, Math.Round(figure.Value, 4));
-                }
-            });
+            line.Figures[figure.Name] = Math.Round(figure.Value, 4);
         }
+
+        _session.Event(line);
     }
 
     /// <summary>Also what was measured before something went wrong.</summary>
@@ -138,6 +121,6 @@ internal sealed class BenchView : IBenchOutput
 
     /// <param name="What">Goes on.</param>
     /// <param name="Time">That it takes, about.</param>
-    /// <param name="Begun">See <see cref="Stopwatch.GetTimestamp"/>.</param>
+    /// <param name="Begun">See <see cref="Monotonic.Now"/>.</param>
     private sealed record Step(string What, TimeSpan? Time, long Begun);
 }

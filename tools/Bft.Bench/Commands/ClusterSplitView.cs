@@ -14,13 +14,12 @@ internal static class ClusterSplitView
             return;
         }
 
-        new PlanOutput(session).Write(
-            "clusters",
-            ("needed", split.Clusters),
-            ("neededAtHalfLoad", split.ClustersAtHalfLoad),
-            ("limit", split.Limit.Name),
-            ("capacityPerSecond", split.Limit.Capacity),
-            ("clientLimit", split.ClientLimit?.Name));
+        session.Event(new ClustersEvent(
+            Needed: split.Clusters,
+            NeededAtHalfLoad: split.ClustersAtHalfLoad,
+            Limit: split.Limit.Name,
+            CapacityPerSecond: split.Limit.Capacity,
+            ClientLimit: split.ClientLimit?.Name));
         session.Answer("");
         session.Answer($"'{split.Limit.Name}' limits one cluster to {Text(split.Limit.Capacity)} messages/s.");
         session.Answer(

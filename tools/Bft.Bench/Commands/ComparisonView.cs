@@ -47,7 +47,14 @@ internal sealed class ComparisonView(Session session)
                     Text(comparison.Measured, comparison.Format),
                     Text(comparison.Ratio, "N2"),
                     comparison.IsLoss ? "[red]loss[/]" : "");
-                Write(one, comparison);
+                session.Event(new ComparisonEvent(
+                    Workload: one.Workload,
+                    Case: one.Name,
+                    Figure: comparison.Figure,
+                    Published: comparison.Published,
+                    Measured: Math.Round(comparison.Measured, 4),
+                    Ratio: Math.Round(comparison.Ratio, 4),
+                    IsLoss: comparison.IsLoss));
             }
         }
 
@@ -68,21 +75,4 @@ internal sealed class ComparisonView(Session session)
     private static string Name(Machine? machine) => machine is null ? "not named" : string.Create(CultureInfo.InvariantCulture, $"{machine.Processor}, {machine.Cores} cores");
 
     private static string Text(double value, string format) => value.ToString(format, CultureInfo.InvariantCulture);
-
-    private void Write(BenchCase one, Comparison comparison)
-    {
-        if (session.IsJson)
-        {
-            session.Json.Write("comparison", fields =>
-            {
-                fields.WriteString("workload", one.Workload);
-                fields.WriteString("case", one.Name);
-                fields.WriteString("figure", comparison.Figure);
-                fields.WriteNumber("published", comparison.Published);
-                fields.WriteNumber("measured", Math.Round(comparison.Measured, 4));
-                fields.WriteNumber("ratio", Math.Round(comparison.Ratio, 4));
-                fields.WriteBoolean("isLoss", comparison.IsLoss);
-            });
-        }
-    }
 }

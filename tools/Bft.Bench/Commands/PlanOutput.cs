@@ -5,7 +5,7 @@ using Spectre.Console;
 
 namespace Bft.Bench.Commands;
 
-/// <summary>Writes the tables, numbers and JSON lines of `bft plan`.</summary>
+/// <summary>Writes the tables and numbers of `bft plan`.</summary>
 internal sealed class PlanOutput(Session session)
 {
     public static Table NewTable(string first, params string[] others)
@@ -35,38 +35,5 @@ internal sealed class PlanOutput(Session session)
         {
             Screen.Out.Write(table);
         }
-    }
-
-    public void Write(string kind, params (string Name, object? Value)[] values)
-    {
-        if (!session.IsJson)
-        {
-            return;
-        }
-
-        session.Json.Write(kind, fields =>
-        {
-            foreach ((string name, object? value) in values)
-            {
-                switch (value)
-                {
-                    case string text:
-                        fields.WriteString(name, text);
-                        break;
-                    case bool isSo:
-                        fields.WriteBoolean(name, isSo);
-                        break;
-                    case int count:
-                        fields.WriteNumber(name, count);
-                        break;
-                    case double number when double.IsFinite(number):
-                        fields.WriteNumber(name, Math.Round(number, 4));
-                        break;
-                    default:
-                        fields.WriteNull(name);
-                        break;
-                }
-            }
-        });
     }
 }

@@ -24,18 +24,7 @@ internal sealed class PlanView(Session session)
 
     public void Show(StageCosts costs, Plan plan, int seed)
     {
-        if (session.IsJson)
-        {
-            session.Json.Write("costs", fields =>
-            {
-                using JsonDocument document = JsonDocument.Parse(costs.ToJson());
-                foreach (JsonProperty cost in document.RootElement.EnumerateObject())
-                {
-                    cost.WriteTo(fields);
-                }
-            });
-        }
-
+        session.Event(new CostsEvent { Costs = JsonSerializer.Deserialize<Dictionary<string, JsonElement>>(costs.ToJson())! });
         ShowStages(plan);
         ShowPath(plan);
         PlanSimulation simulation = PlanSimulation.AtRate(costs, plan, seed);
@@ -52,7 +41,14 @@ internal sealed class PlanView(Session session)
         foreach (Validated one in validated)
         {
             table.AddRow(Markup.Escape(one.Name), Text(one.Predicted), Text(one.Simulated), Text(one.Measured), Percent(one.Error), Percent(one.SimulationError), one.IsMet ? "" : "[red]off[/]");
-            _output.Write("validation", ("name", one.Name), ("predicted", one.Predicted), ("simulated", one.Simulated), ("measured", one.Measured), ("error", one.Error), ("simulationError", one.SimulationError), ("isMet", one.IsMet));
+            session.Event(new ValidationEvent(
+                Name: one.Name,
+                Predicted: one.Predicted,
+                Simulated: one.Simulated,
+                Measured: one.Measured,
+                Error: one.Error,
+                SimulationError: one.SimulationError,
+                IsMet: one.IsMet));
         }
 
         _output.Show(table);
@@ -69,7 +65,12 @@ internal sealed class PlanView(Session session)
             Stage now = plan.Times.Stages().Single(one => one.Name == stage.Name);
             (double busy, double queue) = (plan.BatchesPerSecond * now.SecondsPerBatch, plan.QueueOf(now));
             table.AddRow(Markup.Escape(stage.Name), Text(stage.Capacity), Percent(busy), now.IsWindow ? "" : Text(queue));
-            _output.Write("stage", ("name", stage.Name), ("capacityPerSecond", stage.Capacity), ("busy", busy), ("queuedBatches", now.IsWindow ? null : queue), ("isSlowest", stage.Name == plan.Slowest.Name));
+            session.Event(new StageEvent(
+                Name: stage.Name,
+                CapacityPerSecond: stage.Capacity,
+                Busy: busy,
+                QueuedBatches: now.IsWindow ? null : queue,
+                IsSlowest: stage.Name == plan.Slowest.Name));
         }
 
         _output.Show(table);
@@ -82,7 +83,12 @@ internal sealed class PlanView(Session session)
         {
             foreach (PathStep step in steps)
             {
-                _output.Write("step", ("to", end), ("name", step.Name), ("transferMilliseconds", step.Transfer * 1e3), ("delayMilliseconds", step.Delay * 1e3), ("workMilliseconds", step.Work * 1e3));
+                session.Event(new PathStepEvent(
+                    To: end,
+                    Name: step.Name,
+                    TransferMilliseconds: step.Transfer * 1e3,
+                    DelayMilliseconds: step.Delay * 1e3,
+                    WorkMilliseconds: step.Work * 1e3));
                 if (end == "delivered")
                 {
                     table.AddRow(Markup.Escape(step.Name), Text(step.Transfer * 1e3), Text(step.Delay * 1e3), Text(step.Work * 1e3), Text(step.Seconds * 1e3));
@@ -101,7 +107,11 @@ internal sealed class PlanView(Session session)
         foreach ((string name, double seconds, double messages) in rows)
         {
             table.AddRow(name, Text(seconds), Text(messages), Text(messages * plan.Deployment.Size / Mega));
-            _output.Write("queue", ("by", name), ("seconds", seconds), ("messages", messages), ("bytes", messages * plan.Deployment.Size));
+            session.Event(new PlannedQueueEvent(
+                By: name,
+                Seconds: seconds,
+                Messages: messages,
+                Bytes: messages * plan.Deployment.Size));
         }
 
         _output.Show(table);
@@ -119,7 +129,12 @@ internal sealed class PlanView(Session session)
                 Plan other = Plan.Of(costs, plan.Deployment with { Witnesses = new CommitteeSize(count), Link = link });
                 Plan same = Plan.Of(costs, other.Deployment, plan.Rate);
                 cells.AddRange([Text(other.Capacity), same.Fits ? Text(same.DeliveredSeconds * 1e3) : "–"]);
-                _output.Write("other", ("witnesses", count), ("link", link.Name), ("capacityPerSecond", other.Capacity), ("fits", same.Fits), ("deliveredMilliseconds", same.Fits ? same.DeliveredSeconds * 1e3 : null));
+                session.Event(new OtherPlanEvent(
+                    Witnesses: count,
+                    Link: link.Name,
+                    CapacityPerSecond: other.Capacity,
+                    Fits: same.Fits,
+                    DeliveredMilliseconds: same.Fits ? same.DeliveredSeconds * 1e3 : null));
             }
 
             table.AddRow([.. cells.Select(Markup.Escape)]);
@@ -132,15 +147,38 @@ internal sealed class PlanView(Session session)
     {
         Deployment what = plan.Deployment;
         double egress = (plan.PublisherEgress * what.Publishers) + (plan.WitnessEgress * what.Witnesses.Count);
-        _output.Write(
-            "plan", ("witnesses", what.Witnesses.Count), ("publishers", what.Publishers), ("receivers", what.Receivers), ("payloadBytes", what.Size), ("ratePerSecond", plan.Rate), ("link", what.Link.Name),
-            ("bandwidthBytesPerSecond", what.Link.BytesPerSecond), ("delayMilliseconds", what.Link.DelaySeconds * 1e3), ("cores", what.Cores), ("shared", what.IsShared),
-            ("capacityPerSecond", plan.Capacity), ("simulatedCapacityPerSecond", fast.EndToEndPerSecond), ("slowest", plan.Slowest.Name), ("fits", plan.Fits), ("growthPerSecond", plan.Growth),
-            ("secondsUntilPublishersWait", plan.Fits ? null : plan.Room / plan.Growth), ("batchMessages", plan.BatchMessages), ("simulatedBatchMessages", simulation.BatchMessages),
-            ("certifiedMilliseconds", plan.Fits ? plan.CertifiedSeconds * 1e3 : null), ("simulatedCertifiedMillisecondsP50", simulation.CertifiedP50 * 1e3), ("simulatedCertifiedMillisecondsP99", simulation.CertifiedP99 * 1e3),
-            ("deliveredMilliseconds", plan.Fits ? plan.DeliveredSeconds * 1e3 : null), ("simulatedDeliveredMillisecondsP50", simulation.DeliveredP50 * 1e3), ("simulatedDeliveredMillisecondsP99", simulation.DeliveredP99 * 1e3),
-            ("publisherEgressBytesPerDay", Plan.PerDay(plan.PublisherEgress)), ("witnessEgressBytesPerDay", Plan.PerDay(plan.WitnessEgress)), ("egressBytesPerDay", Plan.PerDay(egress)), ("egressBytesPerMonth", Plan.PerMonth(egress)),
-            ("diskBytesPerDayPerWitness", Plan.PerDay(plan.WitnessDisk)), ("diskBytesPerMonthPerWitness", Plan.PerMonth(plan.WitnessDisk)), ("keptBytesPerWitness", plan.KeptBytes));
+        session.Event(new PlanSummaryEvent(
+            Witnesses: what.Witnesses.Count,
+            Publishers: what.Publishers,
+            Receivers: what.Receivers,
+            PayloadBytes: what.Size,
+            RatePerSecond: plan.Rate,
+            Link: what.Link.Name,
+            BandwidthBytesPerSecond: what.Link.BytesPerSecond,
+            DelayMilliseconds: what.Link.DelaySeconds * 1e3,
+            Cores: what.Cores,
+            Shared: what.IsShared,
+            CapacityPerSecond: plan.Capacity,
+            SimulatedCapacityPerSecond: fast.EndToEndPerSecond,
+            Slowest: plan.Slowest.Name,
+            Fits: plan.Fits,
+            GrowthPerSecond: plan.Growth,
+            SecondsUntilPublishersWait: plan.Fits ? null : plan.Room / plan.Growth,
+            BatchMessages: plan.BatchMessages,
+            SimulatedBatchMessages: simulation.BatchMessages,
+            CertifiedMilliseconds: plan.Fits ? plan.CertifiedSeconds * 1e3 : null,
+            SimulatedCertifiedMillisecondsP50: simulation.CertifiedP50 * 1e3,
+            SimulatedCertifiedMillisecondsP99: simulation.CertifiedP99 * 1e3,
+            DeliveredMilliseconds: plan.Fits ? plan.DeliveredSeconds * 1e3 : null,
+            SimulatedDeliveredMillisecondsP50: simulation.DeliveredP50 * 1e3,
+            SimulatedDeliveredMillisecondsP99: simulation.DeliveredP99 * 1e3,
+            PublisherEgressBytesPerDay: Plan.PerDay(plan.PublisherEgress),
+            WitnessEgressBytesPerDay: Plan.PerDay(plan.WitnessEgress),
+            EgressBytesPerDay: Plan.PerDay(egress),
+            EgressBytesPerMonth: Plan.PerMonth(egress),
+            DiskBytesPerDayPerWitness: Plan.PerDay(plan.WitnessDisk),
+            DiskBytesPerMonthPerWitness: Plan.PerMonth(plan.WitnessDisk),
+            KeptBytesPerWitness: plan.KeptBytes));
 
         Table table = NewTable("plan", "predicted", "simulated");
         table.AddRow("messages/s at most", Text(plan.Capacity), Text(fast.EndToEndPerSecond));

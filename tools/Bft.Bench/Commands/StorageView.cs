@@ -89,36 +89,34 @@ internal sealed class StorageView(Session session)
     private void Write(string scope, StorageUse use, StoragePrices prices)
     {
         StorageBill bill = prices.BillFor(use);
-        _output.Write(
-            "objectStorage",
-            ("for", scope),
-            ("storedBytes", use.StoredBytes),
-            ("readBytesPerMonth", use.ReadBytes),
-            ("putsPerMonth", use.Puts),
-            ("listsPerMonth", use.Lists),
-            ("getsPerMonth", use.Gets),
-            ("headsPerMonth", use.Heads),
-            ("deletesPerMonth", use.Deletes),
-            ("storageCostPerMonth", bill.Storage),
-            ("egressCostPerMonth", bill.Egress),
-            ("putCostPerMonth", bill.Put),
-            ("getCostPerMonth", bill.Get),
-            ("deleteCostPerMonth", bill.Delete),
-            ("costPerMonth", bill.Total));
+        session.Event(new ObjectStorageEvent(
+            For: scope,
+            StoredBytes: use.StoredBytes,
+            ReadBytesPerMonth: use.ReadBytes,
+            PutsPerMonth: use.Puts,
+            ListsPerMonth: use.Lists,
+            GetsPerMonth: use.Gets,
+            HeadsPerMonth: use.Heads,
+            DeletesPerMonth: use.Deletes,
+            StorageCostPerMonth: bill.Storage,
+            EgressCostPerMonth: bill.Egress,
+            PutCostPerMonth: bill.Put,
+            GetCostPerMonth: bill.Get,
+            DeleteCostPerMonth: bill.Delete,
+            CostPerMonth: bill.Total));
     }
 
-    private void Write(StoragePlan storage) => _output.Write(
-        "tiering",
-        ("localBytes", (double)storage.Tiering.LocalBytes),
-        ("segmentBytes", storage.SegmentBytes),
-        ("objects", storage.Objects),
-        ("batchesPerSecond", storage.BatchesPerSecond),
-        ("indexMemoryBytes", storage.IndexMemoryBytes),
-        ("indexBytesPerMonth", storage.IndexBytesPerMonth),
-        ("diskBytes", storage.DiskBytes),
-        ("outageSeconds", storage.Tiering.Outage.TotalSeconds),
-        ("outageDiskBytes", storage.OutageDiskBytes),
-        ("scrubBytesPerSecond", storage.ScrubBytesPerSecond));
+    private void Write(StoragePlan storage) => session.Event(new TieringEvent(
+        LocalBytes: storage.Tiering.LocalBytes,
+        SegmentBytes: storage.SegmentBytes,
+        Objects: storage.Objects,
+        BatchesPerSecond: storage.BatchesPerSecond,
+        IndexMemoryBytes: storage.IndexMemoryBytes,
+        IndexBytesPerMonth: storage.IndexBytesPerMonth,
+        DiskBytes: storage.DiskBytes,
+        OutageSeconds: storage.Tiering.Outage.TotalSeconds,
+        OutageDiskBytes: storage.OutageDiskBytes,
+        ScrubBytesPerSecond: storage.ScrubBytesPerSecond));
 
     private static string Bytes(double bytes)
     {

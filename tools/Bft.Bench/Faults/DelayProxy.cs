@@ -87,8 +87,8 @@ internal sealed class DelayProxy : IAsyncDisposable
 
     private async Task PumpAsync(Socket from, Socket to, CancellationToken cancellationToken)
     {
-        Channel<(ArraySegment<byte> Bytes, long At)> held = Channel.CreateBounded<(ArraySegment<byte>, long)>(ChunksMax);
-        Task writing = WriteAsync(held.Reader, to, cancellationToken);
+        Channel<(ArraySegment<byte> Bytes, long At)> delayed = Channel.CreateBounded<(ArraySegment<byte>, long)>(ChunksMax);
+        Task writing = WriteAsync(delayed.Reader, to, cancellationToken);
         byte[] buffer = new byte[ChunkBytes];
         try
         {
@@ -96,23 +96,23 @@ internal sealed class DelayProxy : IAsyncDisposable
             {
                 ArraySegment<byte> bytes = new(Pool.Rent(count), 0, count);
                 buffer.AsSpan(0, count).CopyTo(bytes);
-                await held.Writer.WriteAsync((bytes, Monotonic.Now + Volatile.Read(ref _delayNanoseconds)), cancellationToken);
+                await delayed.Writer.WriteAsync((bytes, Monotonic.Now + Volatile.Read(ref _delayNanoseconds)), cancellationToken);
             }
         }
         finally
         {
-            held.Writer.Complete();
+            delayed.Writer.Complete();
             await writing;
         }
     }
 
-    private static async Task WriteAsync(ChannelReader<(ArraySegment<byte> Bytes, long At)> held, Socket to, CancellationToken cancellationToken)
+    private static async Task WriteAsync(ChannelReader<(ArraySegment<byte> Bytes, long At)> delayed, Socket to, CancellationToken cancellationToken)
     {
-        await foreach ((ArraySegment<byte> bytes, long at) in held.ReadAllAsync(cancellationToken))
+        await foreach ((ArraySegment<byte> bytes, long at) in delayed.ReadAllAsync(cancellationToken))
         {
             if (at - Monotonic.Now is > 1_000_000 and long wait)
             {
-                await Task.Delay(TimeSpan.FromTicks(wait / TimeSpan.NanosecondsPerTick), cancellationToken);
+                await Task.Delay(TimeSpan.FromTicks(wait / TimeSpan.NanosecondsPerTick), Monotonic.Time, cancellationToken);
             }
 
             for (int sent = 0; sent < bytes.Count;)

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Bft.Bench.Measuring;
 using Bft.Crypto;
 using Bft.Wire.Frames;
 using Bft.Wire.Services;
@@ -30,7 +31,7 @@ internal sealed class HostileWitnessService(Junk junk, bool isGarbled) : Witness
         while (!context.CancellationToken.IsCancellationRequested)
         {
             await responseStream.WriteAsync(isGarbled ? new TipFrame(junk.Certificate) : new HeartbeatFrame(), context.CancellationToken);
-            await Task.Delay(HeartbeatPause, context.CancellationToken);
+            await Task.Delay(HeartbeatPause, Monotonic.Time, context.CancellationToken);
         }
     }
 

@@ -40,10 +40,10 @@ internal sealed class Junk
 
         AckBundle Ack()
         {
-            AckStatement claim = new(new BatchRef(new StreamId(Random()), Sequence.Zero, Random()), Sequence.Zero);
-            MerkleTree tree = new([claim.LeafHash(cluster.Committee.Cluster, Epoch.Zero)]);
+            AckStatement statement = new(new BatchRef(new StreamId(Random()), Sequence.Zero, Random()), Sequence.Zero);
+            MerkleTree tree = new([statement.LeafHash(cluster.Committee.Cluster, Epoch.Zero)]);
             AckRootStatement root = new(cluster.Committee.Cluster, Epoch.Zero, self, run, new Mark(1), 1, tree.Root);
-            return new AckBundle(root, isGarbled ? Unsigned() : root.Sign(signer), [new AckLeaf(claim, 0, [])]);
+            return new AckBundle(root, isGarbled ? Unsigned() : root.Sign(signer), [new AckLeaf(statement, 0, [])]);
         }
 
         CertificateEntry EntryOf(int witness) => new(new WitnessIndex(witness), Sequence.Zero, 0, [], run, new Mark(1), 1, Unsigned());

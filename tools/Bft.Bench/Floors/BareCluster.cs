@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using Bft.Bench.Measuring;
 using Bft.Bench.Running;
 using Bft.Cli.Processes;
 using Bft.Wire.Dialing;
@@ -59,7 +60,7 @@ internal sealed class BareCluster : IAsyncDisposable
                 ? new(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }
                 : new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
             await socket.ConnectAsync(server, cancellationToken);
-            return new GatheringStream(new NetworkStream(socket, ownsSocket: true), TimeProvider.System);
+            return new GatheringStream(new NetworkStream(socket, ownsSocket: true), Monotonic.Time);
         };
 
         Uri uri = new(server is IPEndPoint ? "https://" + address : "http://localhost");

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Bft.Bench.Measuring;
 using Bft.Node;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -33,7 +34,7 @@ public static class DiscardParty
         await using WebApplication app = Build(EndPointOf(listen), certificate, new DiscardService(new BareJournal(journal, flushes)));
         await app.StartAsync(cancellationToken);
         await log.WriteLineAsync("discards and is ready to serve", cancellationToken);
-        await Task.Delay(Timeout.Infinite, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Monotonic.Time.PauseAsync(Timeout.InfiniteTimeSpan, cancellationToken);
         await app.StopAsync(new CancellationToken(canceled: true));
     }
 

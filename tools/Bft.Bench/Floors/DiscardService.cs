@@ -63,7 +63,7 @@ internal class DiscardService : IDisposable
         await foreach (Piece piece in pieces.Reader.ReadAllAsync(context.CancellationToken))
         {
             await responseStream.WriteAsync(piece);
-            piece.Release();
+            piece.Return();
         }
     }
 
@@ -78,7 +78,7 @@ internal class DiscardService : IDisposable
             _journal.Write(piece.Bytes);
             if (isBatch)
             {
-                piece.Release();
+                piece.Return();
                 await responseStream.WriteAsync(signatures.Sign());
             }
             else
@@ -132,7 +132,7 @@ internal class DiscardService : IDisposable
     {
         Channel<Piece>[] receivers = _receivers;
         written.Piece.Share(receivers.Length);
-        written.Piece.Release();
+        written.Piece.Return();
         written.Durable.TryWrite(true);
         foreach (Channel<Piece> receiver in receivers)
         {

@@ -74,7 +74,7 @@ internal static class LatencyFloor
         async Task TakeAsync(IAsyncStreamReader<Piece> answers)
         {
             await answers.MoveNext(cancellationToken);
-            answers.Current.Release();
+            answers.Current.Return();
         }
     }
 

@@ -17,7 +17,7 @@ internal sealed class Piece(ReadOnlyMemory<byte> bytes, IDisposable? owner = nul
     public void Share(int uses) => Interlocked.Add(ref _uses, uses);
 
     /// <summary>Gives the memory back when everybody has.</summary>
-    public void Release()
+    public void Return()
     {
         if (Interlocked.Decrement(ref _uses) == 0)
         {

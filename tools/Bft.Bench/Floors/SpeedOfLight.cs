@@ -23,9 +23,9 @@ internal static class SpeedOfLight
         Task[] workers = [.. Enumerable.Range(0, work.Writes).Select(index => Task.Factory.StartNew(
             () => Run(work, Path.Combine(folder, $"light-{index}"), () => Interlocked.Increment(ref done), stop.Token), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default))];
         Task failed = Task.WhenAny(workers);
-        await Task.WhenAny(failed, Task.Delay(warmUp, cancellationToken));
+        await Task.WhenAny(failed, Task.Delay(warmUp, Monotonic.Time, cancellationToken));
         (long begin, long before, double cpu) = (Monotonic.Now, Interlocked.Read(ref done), FloorRate.CpuSecondsOf());
-        await Task.WhenAny(failed, Task.Delay(time, cancellationToken));
+        await Task.WhenAny(failed, Task.Delay(time, Monotonic.Time, cancellationToken));
         (long end, long after, double cpuAfter) = (Monotonic.Now, Interlocked.Read(ref done), FloorRate.CpuSecondsOf());
         await stop.CancelAsync();
         await Task.WhenAll(workers);

@@ -78,7 +78,7 @@ internal sealed class TransportFloor : IAsyncDisposable
     }
 
     /// <summary>Waits, and fails at once when a party does.</summary>
-    private async Task DelayAsync(TimeSpan time) => await await Task.WhenAny([Task.Delay(time, _stop.Token), .. _running]);
+    private async Task DelayAsync(TimeSpan time) => await await Task.WhenAny([Task.Delay(time, Monotonic.Time, _stop.Token), .. _running]);
 
     private void Publish(string folder, double flushes)
     {
@@ -125,7 +125,7 @@ internal sealed class TransportFloor : IAsyncDisposable
             while (await call.ResponseStream.MoveNext(_stop.Token))
             {
                 Interlocked.Add(ref _durable, DiscardService.CountOf(call.ResponseStream.Current));
-                call.ResponseStream.Current.Release();
+                call.ResponseStream.Current.Return();
             }
         }
     }
@@ -136,7 +136,7 @@ internal sealed class TransportFloor : IAsyncDisposable
         while (await call.ResponseStream.MoveNext(_stop.Token))
         {
             Interlocked.Increment(ref _taken);
-            call.ResponseStream.Current.Release();
+            call.ResponseStream.Current.Return();
         }
     }
 }

@@ -6,7 +6,7 @@ namespace Bft.Bench.Load;
 /// <summary>How large batches were, of all publishers together: a thousand with histograms of their own would hold more in them than in messages. Thread-safe.</summary>
 internal sealed class BatchSizes
 {
-    private readonly Lock _gate = new();
+    private readonly Lock _lock = new();
 
     /// <summary>In each.</summary>
     public Histogram Messages { get; private set; } = new();
@@ -18,7 +18,7 @@ internal sealed class BatchSizes
 
     public void Record(CertifiedBatch batch)
     {
-        lock (_gate)
+        lock (_lock)
         {
             Messages.Record(batch.MessageCount);
             Bytes.Record(batch.BodyBytes);
@@ -29,7 +29,7 @@ internal sealed class BatchSizes
     public BatchSizes Take()
     {
         BatchSizes taken = new();
-        lock (_gate)
+        lock (_lock)
         {
             (taken.Messages, Messages) = (Messages, taken.Messages);
             (taken.Bytes, Bytes) = (Bytes, taken.Bytes);

@@ -8,7 +8,7 @@ namespace Bft.Bench.Load;
 /// <param name="dueAt">When a message was due; see <see cref="Monotonic.Now"/>.</param>
 internal sealed class LatencyProbe(long first, long count, Func<long, long> dueAt)
 {
-    private readonly Lock _gate = new();
+    private readonly Lock _lock = new();
 
     /// <summary>From due to certified at the publisher. Unit: nanoseconds. Read when the run is over.</summary>
     public Histogram Certified { get; } = new();
@@ -22,7 +22,7 @@ internal sealed class LatencyProbe(long first, long count, Func<long, long> dueA
 
     private void Record(Histogram histogram, long from, long number, long time)
     {
-        lock (_gate)
+        lock (_lock)
         {
             long end = Math.Min(from + number, first + count);
             for (long message = Math.Max(from, first); message < end; message++)

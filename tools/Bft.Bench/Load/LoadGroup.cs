@@ -8,10 +8,10 @@ namespace Bft.Bench.Load;
 /// <summary>Publishers and receivers in one topic of a cluster, and the runs that a measurement is made of. Every receiver gets everything.</summary>
 internal sealed class LoadGroup : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(60);
 
     /// <summary>Four handshakes each, on a machine that has other things to do.</summary>
-    private static readonly TimeSpan PatiencePerPublisher = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan TimeoutPerPublisher = TimeSpan.FromMilliseconds(100);
 
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(20);
 
@@ -83,14 +83,15 @@ internal sealed class LoadGroup : IAsyncDisposable
         IEnumerable<Task<Publisher>> opening = Enumerable.Range(0, publishers)
             .Select(index => cluster.Connect(BenchCluster.PublisherName(index)).OpenPublisherAsync(common, publishing, cancellationToken));
         LoadGroup group = new(cluster, receiving[0], await Task.WhenAll(opening), payloads, opened);
-        TimeSpan patience = Patience + (publishers * PatiencePerPublisher);
+        TimeSpan timeout = IdleTimeout + (publishers * TimeoutPerPublisher);
         try
         {
-            await Task.WhenAll(group.Publishers.Select(publisher => publisher.SendOneAsync())).WaitAsync(patience, cancellationToken);
+            await Task.WhenAll(group.Publishers.Select(publisher => publisher.SendOneAsync()))
+                .WaitAsync(timeout, Monotonic.Time, cancellationToken);
         }
         catch (TimeoutException)
         {
-            throw new LoadFailedException($"The first message was not certified within {patience.TotalSeconds:0} s. If the machine is overloaded, try fewer witnesses or publishers.");
+            throw new LoadFailedException($"The first message was not certified within {timeout.TotalSeconds:0} s. If the machine is overloaded, try fewer witnesses or publishers.");
         }
 
         await group.WhenAllDeliveredAsync(cancellationToken);
@@ -191,16 +192,16 @@ internal sealed class LoadGroup : IAsyncDisposable
             {
                 (last, movedAt) = (now, Monotonic.Now);
             }
-            else if (Monotonic.SecondsSince(movedAt) > Patience.TotalSeconds)
+            else if (Monotonic.SecondsSince(movedAt) > IdleTimeout.TotalSeconds)
             {
-                throw new LoadFailedException($"The run made no progress for {Patience.TotalSeconds:0} s. Of {Sent} messages, {now.Certified} were certified and {now.Delivered} were delivered.");
+                throw new LoadFailedException($"The run made no progress for {IdleTimeout.TotalSeconds:0} s. Of {Sent} messages, {now.Certified} were certified and {now.Delivered} were delivered.");
             }
         }
     }
 
     /// <summary>Waits, and fails at once when a party does.</summary>
     public async Task DelayAsync(TimeSpan time, CancellationToken cancellationToken) =>
-        await await Task.WhenAny(Task.Delay(time, cancellationToken), _failed);
+        await await Task.WhenAny(Task.Delay(time, Monotonic.Time, cancellationToken), _failed);
 
     /// <summary>All publishers as fast as they may, until cancelled.</summary>
     public Task SendFastAsync(CancellationToken cancellationToken) =>

@@ -44,7 +44,7 @@ internal sealed class LoadReceiver : IAsyncDisposable
     {
         while (Delivered < messages)
         {
-            await await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(5), cancellationToken), Failed);
+            await await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(5), Monotonic.Time, cancellationToken), Failed);
         }
     }
 

@@ -60,7 +60,7 @@ internal sealed class Usage
         Task<WitnessHealth[]> asking = group.Control.GetStatusAsync(cancellationToken);
 
         // A dead or hostile witness is not waited for.
-        await Task.WhenAny(asking, Task.Delay(TimeSpan.FromSeconds(2), cancellationToken));
+        await Task.WhenAny(asking, Task.Delay(TimeSpan.FromSeconds(2), Monotonic.Time, cancellationToken));
         WitnessHealth[] health = asking.IsCompletedSuccessfully ? await asking : [.. group.Cluster.Witnesses.Select((_, index) => new WitnessHealth(new(index), null, "late", default))];
         HashSet<int> processes = [Environment.ProcessId, .. group.Cluster.Witnesses.OfType<WitnessProcess>().Select(witness => witness.Id)];
         return new Usage(group, health, await Measuring.WireBytes.SentByAsync(processes, cancellationToken));

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Runtime.InteropServices;
 
 namespace Bft.Bench.Measuring;
@@ -6,18 +5,23 @@ namespace Bft.Bench.Measuring;
 /// <summary>The clock of all measurements, and a sleep that is as fine as the kernel's. Unit: nanoseconds.</summary>
 internal static partial class Monotonic
 {
-    private const int ClockMonotonic = 1; // clock_gettime(2): what Stopwatch reads, too
+    private const int ClockMonotonic = 1; // clock_gettime(2): what the system's TimeProvider reads, too
     private const int ClockThreadCpu = 3;
     private const int AbsoluteTime = 1; // TIMER_ABSTIME
     private const int SetTimerSlack = 29; // prctl(2): PR_SET_TIMERSLACK
 
-    public static long Now => Stopwatch.GetTimestamp() * (1_000_000_000 / Stopwatch.Frequency);
+    /// <summary>A measurement is of real processes, so no other clock than the system's would do.</summary>
+    public static TimeProvider Time => TimeProvider.System;
+
+    public static long Now => Time.GetTimestamp() * (1_000_000_000 / Time.TimestampFrequency);
 
     /// <summary>The time when so much has passed.</summary>
     public static long In(TimeSpan time) => Now + (time.Ticks * TimeSpan.NanosecondsPerTick);
 
     /// <summary>How long ago that was. Unit: seconds.</summary>
     public static double SecondsSince(long time) => (Now - time) / 1e9;
+
+    public static TimeSpan Since(long time) => TimeSpan.FromTicks((Now - time) / TimeSpan.NanosecondsPerTick);
 
     /// <summary>Processor time that this thread has had.</summary>
     public static long ThreadCpu

@@ -12,7 +12,7 @@ internal readonly record struct Rate(double PerSecond, double ServerCpu, double 
 /// <summary>The runs that contenders are measured by; the same for each.</summary>
 internal static class ContenderRun
 {
-    private const long PatienceNanoseconds = 60_000_000_000;
+    private const long IdleTimeoutNanoseconds = 60_000_000_000;
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(1);
 
     /// <summary>Sends with a window, and measures from the end of the warm-up on. Returns when everything is acked and delivered.</summary>
@@ -75,15 +75,15 @@ internal static class ContenderRun
             {
                 (last, movedAt) = (now, Monotonic.Now);
             }
-            else if (Monotonic.Now - movedAt > PatienceNanoseconds)
+            else if (Monotonic.Now - movedAt > IdleTimeoutNanoseconds)
             {
-                throw new LoadFailedException($"The run made no progress for {PatienceNanoseconds / 1_000_000_000} s. Of {contender.Sent} messages, {now.Acked} were acknowledged and {now.Delivered} were delivered.");
+                throw new LoadFailedException($"The run made no progress for {IdleTimeoutNanoseconds / 1_000_000_000} s. Of {contender.Sent} messages, {now.Acked} were acknowledged and {now.Delivered} were delivered.");
             }
         }
     }
 
     private static async Task DelayAsync(IContender contender, TimeSpan time, CancellationToken cancellationToken) =>
-        await await Task.WhenAny(Task.Delay(time, cancellationToken), contender.Failed);
+        await await Task.WhenAny(Task.Delay(time, Monotonic.Time, cancellationToken), contender.Failed);
 
     private readonly record struct Moment(long Time, long Acked, long Delivered, double ServerCpu, double ClientCpu)
     {

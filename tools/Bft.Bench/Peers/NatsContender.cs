@@ -2,7 +2,9 @@ using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
 using Bft.Bench.Load;
+using Bft.Bench.Measuring;
 using Bft.Bench.Running;
+using Bft.Wire.Dialing;
 using NATS.Client.Core;
 using NATS.Client.JetStream;
 using NATS.Client.JetStream.Models;
@@ -22,7 +24,7 @@ internal sealed class NatsContender : TalliedContender
     private const string Acks = "bench.ack";
     private const int Replicas = 3;
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
+    private static readonly Backoff Starting = new(FirstMs: 200, MaxMs: 200);
 
     private static readonly byte[] SubjectBytes = Encoding.ASCII.GetBytes(Subject);
     private static readonly byte[] OwnAck = Encoding.ASCII.GetBytes($"{Acks}.one");
@@ -140,28 +142,29 @@ internal sealed class NatsContender : TalliedContender
             AllowBatchPublish = _isFast,
         };
         INatsJSStream? stream = null;
-        string problem = "Its replicas did not catch up.";
-        for (long begin = Environment.TickCount64; Environment.TickCount64 - begin < StartTimeout.TotalMilliseconds;)
+        long end = Monotonic.In(StartTimeout);
+        Retry retry = new(Starting, Monotonic.Time) { When = error => IsNotReady(error) && Monotonic.Now < end };
+        try
         {
-            try
-            {
-                stream ??= await jetStream.CreateStreamAsync(config, cancellationToken);
-                await stream.RefreshAsync(cancellationToken);
-                if (stream.Info.Cluster is { Leader.Length: > 0, Replicas: { } followers } cluster
-                    && followers.Count(follower => follower.Current) == Replicas - 1)
-                {
-                    return cluster.Leader;
-                }
-            }
-            catch (NatsException error)
-            {
-                problem = error.Message;
-            }
-
-            await Task.Delay(RetryDelay, cancellationToken);
+            return await retry.RunAsync(FindLeaderAsync, cancellationToken);
+        }
+        catch (Exception error) when (IsNotReady(error))
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            throw new PeerFailedException($"The JetStream stream was not ready after {StartTimeout.TotalSeconds:0} s. {error.Message}");
         }
 
-        throw new PeerFailedException($"The JetStream stream was not ready after {StartTimeout.TotalSeconds:0} s. {problem}");
+        static bool IsNotReady(Exception error) => error is NatsException or PeerFailedException;
+
+        async Task<string> FindLeaderAsync(CancellationToken token)
+        {
+            stream ??= await jetStream.CreateStreamAsync(config, token);
+            await stream.RefreshAsync(token);
+            return stream.Info.Cluster is { Leader.Length: > 0, Replicas: { } followers } cluster
+                && followers.Count(follower => follower.Current) == Replicas - 1
+                ? cluster.Leader
+                : throw new PeerFailedException("Its replicas did not catch up.");
+        }
     }
 
     private void OnReply(ReadOnlySpan<byte> replyTo, ReadOnlySpan<byte> headers, ReadOnlySpan<byte> reply)

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Bft.Bench.Measuring;
 using Bft.Bench.Running;
 using Bft.Cli.Processes;
 
@@ -109,7 +110,8 @@ internal sealed class NatsServers : IAsyncDisposable
         names.AddIpAddress(IPAddress.Loopback);
         request.CertificateExtensions.Add(names.Build());
         request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
-        using X509Certificate2 certificate = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
+        DateTimeOffset now = Monotonic.Time.GetUtcNow();
+        using X509Certificate2 certificate = request.CreateSelfSigned(now.AddDays(-1), now.AddDays(1));
         string file = Path.Combine(_root, "tls.pem");
         await File.WriteAllTextAsync(file, certificate.ExportCertificatePem(), cancellationToken);
         await File.WriteAllTextAsync(Path.ChangeExtension(file, "key"), key.ExportPkcs8PrivateKeyPem(), cancellationToken);

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using Bft.Bench.Measuring;
+using Bft.Wire.Dialing;
 
 namespace Bft.Bench.Peers;
 
@@ -24,6 +25,7 @@ internal sealed class ServerProcess : IAsyncDisposable
     private const int StateField = 0; // as ProcessUsage.FieldsOf counts; proc(5)
     private const int SessionField = 3;
     private const int LogEnd = 300; // characters of a log that are shown
+    private static readonly Backoff Starting = new(FirstMs: 50, MaxMs: 50);
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan EndTime = TimeSpan.FromSeconds(10);
 
@@ -75,19 +77,18 @@ internal sealed class ServerProcess : IAsyncDisposable
     /// <exception cref="PeerFailedException">It ended, or took none in that time.</exception>
     public async Task<TcpClient> ConnectAsync(int port, TimeSpan limit, CancellationToken cancellationToken)
     {
-        long begin = Environment.TickCount64;
-        TcpClient? client;
-        while ((client = await TryConnectAsync(port, cancellationToken)) is null)
+        long end = Monotonic.In(limit);
+        Retry retry = new(Starting, Monotonic.Time) { When = error => error is SocketException && !_shell.HasExited && Monotonic.Now < end };
+        try
         {
-            if (_shell.HasExited || Environment.TickCount64 - begin > limit.TotalMilliseconds)
-            {
-                throw new PeerFailedException($"{_program} {(_shell.HasExited ? "ended" : $"did not accept a connection within {limit.TotalSeconds:0} s")}: {Said()}");
-            }
-
-            await Task.Delay(Look, cancellationToken);
+            return await retry.RunAsync(token => ConnectOnceAsync(port, token), cancellationToken);
         }
-
-        return client;
+        catch (SocketException)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            string problem = _shell.HasExited ? "ended" : $"did not accept a connection within {limit.TotalSeconds:0} s";
+            throw new PeerFailedException($"{_program} {problem}: {Said()}");
+        }
     }
 
     /// <summary>SIGKILL to all of it: its data goes too, so there is nothing to save.</summary>
@@ -96,8 +97,8 @@ internal sealed class ServerProcess : IAsyncDisposable
         if (!_shell.HasExited)
         {
             _shell.StandardInput.Close();
-            using CancellationTokenSource patience = new(EndTime);
-            await _shell.WaitForExitAsync(patience.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            using CancellationTokenSource timeout = Monotonic.Time.StartTimeout(EndTime);
+            await _shell.WaitForExitAsync(timeout.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!_shell.HasExited)
             {
                 _shell.Kill(entireProcessTree: true);
@@ -106,16 +107,16 @@ internal sealed class ServerProcess : IAsyncDisposable
         }
 
         // The kernel takes them down one by one, and what they write meanwhile would stay behind.
-        long begin = Environment.TickCount64;
-        while (Ids().Any() && Environment.TickCount64 - begin < EndTime.TotalMilliseconds)
+        long end = Monotonic.In(EndTime);
+        while (Ids().Any() && Monotonic.Now < end)
         {
-            await Task.Delay(Look);
+            await Task.Delay(Look, Monotonic.Time);
         }
 
         _shell.Dispose();
     }
 
-    private static async Task<TcpClient?> TryConnectAsync(int port, CancellationToken cancellationToken)
+    private static async Task<TcpClient> ConnectOnceAsync(int port, CancellationToken cancellationToken)
     {
         TcpClient client = new() { NoDelay = true };
         try
@@ -123,11 +124,10 @@ internal sealed class ServerProcess : IAsyncDisposable
             await client.ConnectAsync(IPAddress.Loopback, port, cancellationToken);
             return client;
         }
-        catch (Exception error) when (error is SocketException or OperationCanceledException)
+        catch
         {
             client.Dispose();
-            cancellationToken.ThrowIfCancellationRequested();
-            return null;
+            throw;
         }
     }
 

@@ -11,7 +11,7 @@ internal sealed class Tally(Payloads payloads)
 
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(50);
 
-    private readonly object _gate = new();
+    private readonly object _lock = new();
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _sent;
     private long _acked;
@@ -58,9 +58,9 @@ internal sealed class Tally(Payloads payloads)
         Interlocked.Exchange(ref _acked, count);
         if (count >= Volatile.Read(ref _wakeAt))
         {
-            lock (_gate)
+            lock (_lock)
             {
-                Monitor.PulseAll(_gate);
+                Monitor.PulseAll(_lock);
             }
         }
     }
@@ -86,9 +86,9 @@ internal sealed class Tally(Payloads payloads)
     public void Fail(Exception problem)
     {
         _failed.TrySetException(problem);
-        lock (_gate)
+        lock (_lock)
         {
-            Monitor.PulseAll(_gate);
+            Monitor.PulseAll(_lock);
         }
     }
 
@@ -98,14 +98,14 @@ internal sealed class Tally(Payloads payloads)
     /// <summary>Blocks this thread until more may be sent; also returns when that will never be.</summary>
     public void WaitForRoom(int window, CancellationToken cancellationToken)
     {
-        lock (_gate)
+        lock (_lock)
         {
             // A full fence on both sides: either the ack sees for what we wait, or we see the ack.
             long enough = _sent - window + Math.Max(1, window / FreePart);
             Interlocked.Exchange(ref _wakeAt, enough);
             while (Acked < enough && !_failed.Task.IsCompleted && !cancellationToken.IsCancellationRequested)
             {
-                Monitor.Wait(_gate, Look);
+                Monitor.Wait(_lock, Look);
             }
 
             Volatile.Write(ref _wakeAt, long.MaxValue);

@@ -73,7 +73,7 @@ public sealed class BatchTimes
     {
         int count = _deployment.Witnesses.Count;
         double cores = _deployment.Cores * _costs.ProcessorShare;
-        (double toWitness, double toReceiver) = _deployment.HeldPerByte;
+        (double toWitness, double toReceiver) = _deployment.WindowSecondsPerByte;
         if (_deployment.IsShared)
         {
             yield return Of("processors of the machine", Cpu / cores);

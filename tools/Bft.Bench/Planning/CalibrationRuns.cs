@@ -26,7 +26,7 @@ internal sealed record CalibrationRuns
     private const int Piece = 256 * 1024;
     private const int SmallPiece = 512;
     private const int Parts = 3;
-    private const int Turns = 5;
+    private const int Rounds = 5;
     private const double FlushesPerPiece = 0.1; // pieces count when they are flushed
     private static readonly TimeSpan Fill = TimeSpan.FromSeconds(1.5); // the publisher's window, in a closed loop
     private static readonly TimeSpan Settle = TimeSpan.FromSeconds(0.5);
@@ -129,16 +129,16 @@ internal sealed record CalibrationRuns
         output.Doing("warming up");
         await wide.WarmUpAsync(cancellationToken);
 
-        output.Doing("100 B, small batches", 3 * Turns * (Settle + Counted));
-        List<Trial> lightTurns = [], fannedTurns = [], wideTurns = [];
-        for (int turn = 0; turn < Turns; turn++)
+        output.Doing("100 B, small batches", 3 * Rounds * (Settle + Counted));
+        List<Trial> lightRounds = [], fannedRounds = [], wideRounds = [];
+        for (int round = 0; round < Rounds; round++)
         {
-            lightTurns.Add(await LightAsync(light, cancellationToken));
-            fannedTurns.Add(await LightAsync(fanned, cancellationToken));
-            wideTurns.Add(await LightAsync(wide, cancellationToken));
+            lightRounds.Add(await LightAsync(light, cancellationToken));
+            fannedRounds.Add(await LightAsync(fanned, cancellationToken));
+            wideRounds.Add(await LightAsync(wide, cancellationToken));
         }
 
-        return (Trial.MedianOf(lightTurns), Trial.MedianOf(fannedTurns), Trial.MedianOf(wideTurns));
+        return (Trial.MedianOf(lightRounds), Trial.MedianOf(fannedRounds), Trial.MedianOf(wideRounds));
     }
 
     private static Task<LoadGroup> OpenAsync(BenchCluster cluster, int size, int receivers, CancellationToken cancellationToken) =>

@@ -74,7 +74,7 @@ public sealed record Deployment
     public double WindowBytes(double batchBytes) => Math.Min(Limits.WindowBytes, Limits.WindowSlots * batchBytes);
 
     /// <summary>How long a window of HTTP/2 holds each byte on its way to a witness, and to a receiver.</summary>
-    public (double ToWitness, double ToReceiver) HeldPerByte => (2 * Link.DelaySeconds / WitnessStreamBytes, 2 * Link.DelaySeconds / ClientStreamBytes);
+    public (double ToWitness, double ToReceiver) WindowSecondsPerByte => (2 * Link.DelaySeconds / WitnessStreamBytes, 2 * Link.DelaySeconds / ClientStreamBytes);
 
     private (int Messages, int Bytes) Full => _full ??= FullBatch();
 

@@ -17,7 +17,7 @@ public sealed class PlanSimulation
     private const double SecondsMax = 1e9; // A later time could no longer tell microseconds apart.
     private const int TripsMin = 20;
     private const int BatchesMin = 200;
-    private const int BacklogsMax = 200_000; // of all receivers together
+    private const int QueuedBatchesMax = 200_000; // of all receivers together
 
     private readonly StageCosts _costs;
     private readonly Deployment _deployment;
@@ -151,7 +151,7 @@ public sealed class PlanSimulation
     private sealed record Party(Station Processors, Station Disk, Station Device, Station Link, Station Ingress, Station Window)
     {
         /// <summary>The batches that are on their way to a receiver.</summary>
-        public int Backlog { get; set; }
+        public int QueuedBatches { get; set; }
     }
 
     /// <summary>Makes batches of what is due, and follows them.</summary>
@@ -285,7 +285,7 @@ public sealed class PlanSimulation
             for (int i = 0; i < _count; i++)
             {
                 Party witness = simulation._witnesses[(i + index) % _count];
-                Copy(publisher, witness, publisher.Window, _deployment.HeldPerByte.ToWitness / _count, () =>
+                Copy(publisher, witness, publisher.Window, _deployment.WindowSecondsPerByte.ToWitness / _count, () =>
                     Work(witness, _times.WitnessBefore, () => Write(witness, () => Tell(Ack))));
             }
         }
@@ -326,15 +326,15 @@ public sealed class PlanSimulation
             for (int i = witness; i < simulation._receivers.Length; i += _count)
             {
                 Party receiver = simulation._receivers[i];
-                if (receiver.Backlog * simulation._receivers.Length >= BacklogsMax)
+                if (receiver.QueuedBatches * simulation._receivers.Length >= QueuedBatchesMax)
                 {
                     // The receiver is busy without this batch too, and a longer queue would only take memory.
                     continue;
                 }
 
-                receiver.Backlog++;
+                receiver.QueuedBatches++;
                 Follow(party, _times.Serve, _costs.Serve.PerBatch, () =>
-                    Copy(party, receiver, receiver.Window, _deployment.HeldPerByte.ToReceiver, () => Deliver(receiver)));
+                    Copy(party, receiver, receiver.Window, _deployment.WindowSecondsPerByte.ToReceiver, () => Deliver(receiver)));
             }
         }
 
@@ -358,7 +358,7 @@ public sealed class PlanSimulation
 
             Follow(receiver, _times.Receive, _costs.Receiver.Of(0, 0, _count), () => _line.After(_costs.DeliveredRest, () =>
             {
-                receiver.Backlog--;
+                receiver.QueuedBatches--;
 
                 // As in the formula, the last receiver of the busiest witness counts.
                 if (ReferenceEquals(receiver, simulation._receivers[(_deployment.CopiesMax - 1) * _count]) && _line.Now >= simulation._warm)

@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using Bft.Bench.Load;
+using Bft.Bench.Measuring;
 using Bft.Bench.Peers;
 using RabbitMQ.Client;
 
@@ -50,15 +50,15 @@ internal sealed class AmqpJobQueue(string server, int port) : IJobQueue
     /// <summary>Waits until at most so many messages lack their confirm.</summary>
     public async Task WhenUnconfirmedAsync(int most, CancellationToken cancellationToken)
     {
-        long begun = Stopwatch.GetTimestamp();
+        long begun = Monotonic.Now;
         while (_sent - Volatile.Read(ref _confirmedUpTo) > most)
         {
-            if (Stopwatch.GetElapsedTime(begun) > ConfirmTime)
+            if (Monotonic.Since(begun) > ConfirmTime)
             {
                 throw new LoadFailedException($"{server} did not confirm a message within a minute.");
             }
 
-            await Task.Delay(1, cancellationToken);
+            await Task.Delay(TimeSpan.FromMilliseconds(1), Monotonic.Time, cancellationToken);
         }
     }
 

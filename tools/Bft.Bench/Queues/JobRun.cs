@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using Bft.Bench.Load;
+using Bft.Bench.Measuring;
 
 namespace Bft.Bench.Queues;
 
@@ -29,9 +29,10 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
         WithWorkersAsync(1, (_, _) => Task.CompletedTask, async token =>
         {
             await SupplyAsync(warmUp, token);
-            (long before, Stopwatch clock) = (Done, Stopwatch.StartNew());
+            long before = Done;
+            long begun = Monotonic.Now;
             await SupplyAsync(time, token);
-            double rate = (Done - before) / clock.Elapsed.TotalSeconds;
+            double rate = (Done - before) / Monotonic.SecondsSince(begun);
             await WhenOpenAsync(0, token);
             return rate;
         }, cancellationToken);
@@ -51,17 +52,17 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
             }
 
             Volatile.Write(ref first, _sent);
-            long begun = Stopwatch.GetTimestamp();
+            long begun = Monotonic.Now;
             await PublishAsync(lengths.Count, token);
             await WhenOpenAsync(0, token);
-            return Stopwatch.GetElapsedTime(begun, _lastDoneAt).TotalSeconds;
+            return (_lastDoneAt - begun) / 1e9;
         }, cancellationToken);
 
         Task WorkAsync(int worker, long job)
         {
             hasWorked[worker] = true;
             long index = job - Volatile.Read(ref first);
-            return Task.Delay(index >= 0 ? lengths[(int)index] : TimeSpan.FromMilliseconds(20), CancellationToken.None);
+            return Task.Delay(index >= 0 ? lengths[(int)index] : TimeSpan.FromMilliseconds(20), Monotonic.Time, CancellationToken.None);
         }
     }
 
@@ -112,7 +113,7 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
                 _firstOpen++;
             }
 
-            _lastDoneAt = Stopwatch.GetTimestamp();
+            _lastDoneAt = Monotonic.Now;
             Interlocked.Increment(ref _done);
         }
     }
@@ -120,7 +121,7 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
     private async Task SupplyAsync(TimeSpan time, CancellationToken cancellationToken)
     {
         const int Step = 250;
-        for (Stopwatch clock = Stopwatch.StartNew(); clock.Elapsed < time;)
+        for (long end = Monotonic.In(time); Monotonic.Now < end;)
         {
             await PublishAsync(Step, cancellationToken);
             await WhenOpenAsync(Window - Step, cancellationToken);
@@ -139,15 +140,15 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
     /// <summary>Waits until at most so many jobs are not done.</summary>
     private async Task WhenOpenAsync(int most, CancellationToken cancellationToken)
     {
-        long begun = Stopwatch.GetTimestamp();
+        long begun = Monotonic.Now;
         while (_problem is null && _sent - Done > most)
         {
-            if (Stopwatch.GetElapsedTime(Math.Max(begun, Volatile.Read(ref _lastDoneAt))) > StallMax)
+            if (Monotonic.Since(Math.Max(begun, Volatile.Read(ref _lastDoneAt))) > StallMax)
             {
                 throw new LoadFailedException($"No job was done for a minute, although {_sent - Done} are open.");
             }
 
-            await Task.Delay(1, cancellationToken);
+            await Task.Delay(TimeSpan.FromMilliseconds(1), Monotonic.Time, cancellationToken);
         }
 
         if (_problem is { } problem)

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Reflection;
 using System.Runtime.InteropServices;
+using Bft.Bench.Measuring;
 using Bft.Bench.Running;
 
 namespace Bft.Bench.Results;
@@ -24,7 +25,7 @@ public sealed record Machine(string Processor, int Cores, long MemoryMebibytes, 
         GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 20,
         RuntimeInformation.FrameworkDescription,
         typeof(Machine).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+') is [_, { } commit] ? commit : "",
-        DateTime.UtcNow.ToString("yyyy-MM-dd", CultureInfo.InvariantCulture))
+        Monotonic.Time.GetUtcNow().ToString("yyyy-MM-dd", CultureInfo.InvariantCulture))
     {
         IsNative = MeasuredProgram.IsNative,
     };

@@ -178,7 +178,7 @@ internal sealed partial class BenchCluster : IAsyncDisposable
     {
         while (!IsLevel(await client.GetStatusAsync(cancellationToken)))
         {
-            await await Task.WhenAny(Task.Delay(StatusPause, cancellationToken), Failed);
+            await await Task.WhenAny(Task.Delay(StatusPause, Monotonic.Time, cancellationToken), Failed);
         }
     }
 

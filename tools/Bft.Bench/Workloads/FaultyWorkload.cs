@@ -63,11 +63,10 @@ internal static class FaultyWorkload
 
     private static async Task LevelAsync(LoadGroup group, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(LevelTime);
+        using CancellationTokenSource timeout = Monotonic.Time.StartTimeout(LevelTime, cancellationToken);
         try
         {
-            await group.Cluster.WhenLevelAsync(group.Control, patience.Token);
+            await group.Cluster.WhenLevelAsync(group.Control, timeout.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

@@ -34,8 +34,7 @@ internal static class GatewayWorkload
         {
             await gateway.WhenReadyAsync(cancellationToken);
             await BenchRun.WarmUpAsync(Name, group, options, output, cancellationToken);
-            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            limit.CancelAfter((5 * options.RunTime) + Slack);
+            using CancellationTokenSource limit = Monotonic.Time.StartTimeout((5 * options.RunTime) + Slack, cancellationToken);
             for (int i = 0; i < Publishers; i++)
             {
                 await ConnectAsync(subscribes: false, limit.Token);

@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using System.IO.Pipelines;
+using Bft.Bench.Measuring;
 using Bft.Bench.Results;
 using Bft.Bench.Running;
 using Bft.Client;
@@ -29,9 +29,9 @@ internal static class HeadsWorkload
         for (int round = 0; round < Rounds; round++)
         {
             heads.Add(await TimeHeadsAsync(clients[round], topic, cancellationToken));
-            Stopwatch time = Stopwatch.StartNew();
+            long begun = Monotonic.Now;
             await clients[round].GetHeadAsync(topic, cancellationToken);
-            ends.Add(time.Elapsed.TotalMilliseconds);
+            ends.Add(Monotonic.Since(begun).TotalMilliseconds);
         }
 
         output.Measured(new BenchCase(Name, FormattableString.Invariant($"{options.Streams} streams"), [
@@ -57,12 +57,12 @@ internal static class HeadsWorkload
         using ProofRelay relay = new(client);
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Pipe pipe = new();
-        Stopwatch time = Stopwatch.StartNew();
+        long begun = Monotonic.Now;
         Task feed = relay.WriteFeedAsync(new Cursor(topic), pipe.Writer.AsStream(), over.Token);
         await await Task.WhenAny(feed, pipe.Reader.ReadAsync(over.Token).AsTask());
-        time.Stop();
+        TimeSpan taken = Monotonic.Since(begun);
         await over.CancelAsync();
         await feed.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return time.Elapsed.TotalMilliseconds;
+        return taken.TotalMilliseconds;
     }
 }

@@ -54,7 +54,7 @@ internal static class IdleStreamsWorkload
         {
             TimeSpan rest = options.IsWarmedFirst ? TimeSpan.FromSeconds(RestSeconds + options.Witnesses) : options.WarmUp;
             output.Doing($"{Name}: coming to rest", rest);
-            await Task.Delay(rest, cancellationToken);
+            await Task.Delay(rest, Monotonic.Time, cancellationToken);
             return Resident(cluster);
         }
 

@@ -75,16 +75,16 @@ internal static class LatencyWorkload
         LoadGroup group, BenchOptions options, CancellationToken cancellationToken, Timeline? timeline = null)
     {
         long sentAt = 0;
-        await SendInTurnAsync(options.WarmUp);
+        await SendOneByOneAsync(options.WarmUp);
         await (timeline?.BeginAsync(cancellationToken) ?? Task.CompletedTask);
         Usage before = await Usage.TakeAsync(group, cancellationToken);
         LatencyProbe probe = new(group.Publisher.Sent, long.MaxValue / 2, _ => Volatile.Read(ref sentAt));
         (group.Publisher.Probe, group.Receiver.Probe) = (probe, probe);
-        await SendInTurnAsync(options.Time);
+        await SendOneByOneAsync(options.Time);
         (group.Publisher.Probe, group.Receiver.Probe) = (null, null);
         return (probe, new Sustained(before, await Usage.TakeAsync(group, cancellationToken)));
 
-        async Task SendInTurnAsync(TimeSpan time)
+        async Task SendOneByOneAsync(TimeSpan time)
         {
             long end = Monotonic.In(time);
             while (Monotonic.Now < end)

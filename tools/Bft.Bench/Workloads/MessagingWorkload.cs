@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using System.Globalization;
+using Bft.Bench.Measuring;
 using Bft.Bench.Results;
 using Bft.Client;
 using Bft.Messaging;
@@ -23,10 +23,10 @@ internal sealed class MessagingWorkload(BftTestCluster cluster, BenchOptions opt
     public static async Task RunAsync(BenchOptions options, IBenchOutput output, CancellationToken cancellationToken)
     {
         output.Doing(Name);
-        Stopwatch clock = Stopwatch.StartNew();
+        long start = Monotonic.Now;
         TestClusterOptions retention = new() { Topics = ["'rate/*': {publish: ['*'], read: ['*'], retainBytes: 200000000}"] };
         await using BftTestCluster cluster = await BftTestCluster.StartAsync(retention, cancellationToken);
-        output.Measured(new BenchCase(Name, "test cluster", [new("readyMilliseconds", "ready after (ms)", clock.Elapsed.TotalMilliseconds)]));
+        output.Measured(new BenchCase(Name, "test cluster", [new("readyMilliseconds", "ready after (ms)", Monotonic.Since(start).TotalMilliseconds)]));
         await new MessagingWorkload(cluster, options, cancellationToken).MeasureAsync(output);
     }
 
@@ -62,10 +62,11 @@ internal sealed class MessagingWorkload(BftTestCluster cluster, BenchOptions opt
         Task[] both = [Task.Run(() => read(topic, () => Interlocked.Increment(ref received), over.Token), over.Token), Task.Run(WriteAsync, over.Token)];
         try
         {
-            await await Task.WhenAny([.. both, Task.Delay(options.WarmUp, over.Token)]);
-            (long before, Stopwatch clock) = (Interlocked.Read(ref received), Stopwatch.StartNew());
-            await await Task.WhenAny([.. both, Task.Delay(options.Time, over.Token)]);
-            return (Interlocked.Read(ref received) - before) / clock.Elapsed.TotalSeconds;
+            await await Task.WhenAny([.. both, Task.Delay(options.WarmUp, Monotonic.Time, over.Token)]);
+            long before = Interlocked.Read(ref received);
+            long start = Monotonic.Now;
+            await await Task.WhenAny([.. both, Task.Delay(options.Time, Monotonic.Time, over.Token)]);
+            return (Interlocked.Read(ref received) - before) / Monotonic.SecondsSince(start);
         }
         finally
         {
@@ -80,7 +81,7 @@ internal sealed class MessagingWorkload(BftTestCluster cluster, BenchOptions opt
             {
                 while (sent - Interlocked.Read(ref received) >= InFlightMax)
                 {
-                    await Task.Delay(1, over.Token);
+                    await Task.Delay(TimeSpan.FromMilliseconds(1), Monotonic.Time, over.Token);
                 }
 
                 await publisher.SendAsync(encode(message), over.Token);
@@ -123,15 +124,15 @@ internal sealed class MessagingWorkload(BftTestCluster cluster, BenchOptions opt
         await using Publisher publisher = await _writer.OpenPublisherAsync("single", cancellationToken: cancellationToken);
         Task reading = Task.WhenAll(ReadPlainAsync("single", () => delivered.Release(), over.Token), ServeAsync());
         (List<double> plain, List<double> requests, Message message) = ([], [], new Message(new byte[100]));
-        for (Stopwatch clock = Stopwatch.StartNew(); clock.Elapsed < options.RunTime;)
+        for (long start = Monotonic.Now; Monotonic.Since(start) < options.RunTime;)
         {
-            TimeSpan begun = clock.Elapsed;
+            TimeSpan begun = Monotonic.Since(start);
             await publisher.SendAsync(message, cancellationToken);
             await delivered.WaitAsync(cancellationToken);
-            TimeSpan between = clock.Elapsed;
+            TimeSpan between = Monotonic.Since(start);
             await _alice.RequestAsync("bob", message, TimeSpan.FromMinutes(1), cancellationToken: cancellationToken);
             plain.Add((between - begun).TotalMilliseconds);
-            requests.Add((clock.Elapsed - between).TotalMilliseconds);
+            requests.Add((Monotonic.Since(start) - between).TotalMilliseconds);
         }
 
         await over.CancelAsync();

@@ -30,8 +30,8 @@ internal static class PeersWorkload
                 foreach (Peer contender in peers.Prepend(bft))
                 {
                     scores.TryAdd(contender, new Score());
-                    string turn = string.Create(CultureInfo.InvariantCulture, $"{workload}: round {round} of {options.Rounds}, {contender.Name}");
-                    await MeasureAsync(contender, payloads, scores[contender], turn, options, output, cancellationToken);
+                    string title = string.Create(CultureInfo.InvariantCulture, $"{workload}: round {round} of {options.Rounds}, {contender.Name}");
+                    await MeasureAsync(contender, payloads, scores[contender], title, options, output, cancellationToken);
                 }
             }
 
@@ -47,7 +47,7 @@ internal static class PeersWorkload
     }
 
     /// <summary>One turn. A peer that fails at something is started anew for the rest; Bft may not fail.</summary>
-    private static async Task MeasureAsync(Peer contender, Payloads payloads, Score score, string turn, BenchOptions options, IBenchOutput output, CancellationToken cancellationToken)
+    private static async Task MeasureAsync(Peer contender, Payloads payloads, Score score, string title, BenchOptions options, IBenchOutput output, CancellationToken cancellationToken)
     {
         IContender? started = null;
         try
@@ -83,7 +83,7 @@ internal static class PeersWorkload
                 });
                 if (!continues && window < LoadSweep.Windows[^1])
                 {
-                    output.Noted($"{turn}: the rate fell with {what}, so larger windows are left out.");
+                    output.Noted($"{title}: the rate fell with {what}, so larger windows are left out.");
                     return;
                 }
             }
@@ -95,19 +95,19 @@ internal static class PeersWorkload
             {
                 if (started is null)
                 {
-                    output.Doing($"{turn}: starting");
+                    output.Doing($"{title}: starting");
                     started = await contender.StartAsync(payloads, cancellationToken);
                     TimeSpan first = FirstWarmUp(options);
-                    output.Doing($"{turn}: warming up", first);
+                    output.Doing($"{title}: warming up", first);
                     await ContenderRun.RateAsync(started, WarmUpWindow, TimeSpan.Zero, first, cancellationToken);
                 }
 
-                output.Doing($"{turn}: {what}", options.RunTime);
+                output.Doing($"{title}: {what}", options.RunTime);
                 await run(started);
             }
             catch (Exception error) when (contender.MayFail && !cancellationToken.IsCancellationRequested)
             {
-                output.Noted($"{turn}, {what}: the measurement failed. {error.Message}");
+                output.Noted($"{title}, {what}: the measurement failed. {error.Message}");
                 await (started?.DisposeAsync() ?? ValueTask.CompletedTask);
                 started = null;
             }

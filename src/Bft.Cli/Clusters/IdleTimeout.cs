@@ -1,11 +1,10 @@
-using System.Diagnostics;
 using Bft.Cli.Output;
 
 namespace Bft.Cli.Clusters;
 
 /// <summary>Ends waiting that has become pointless: nothing moved for a given time, no witness was ever reached, or nobody wants what would come.</summary>
 /// <remarks>Time counts while something is waited for, and begins anew with each sign of progress.</remarks>
-internal sealed class Patience : IAsyncDisposable
+internal sealed class IdleTimeout : IAsyncDisposable
 {
     /// <summary>Without --timeout: a witness that starts needs a moment, one that is not there never answers.</summary>
     private static readonly TimeSpan FirstAnswer = TimeSpan.FromSeconds(10);
@@ -15,9 +14,9 @@ internal sealed class Patience : IAsyncDisposable
 
     private readonly WitnessWatch _watch;
     private readonly CancellationTokenSource _source;
-    private readonly PeriodicTimer _timer = new(Step);
+    private readonly PeriodicTimer _timer;
     private readonly Task _watching;
-    private long _since = Stopwatch.GetTimestamp();
+    private long _since;
 
     /// <param name="watch">Knows who answers.</param>
     /// <param name="chosen">What --timeout says; null when it was not given.</param>
@@ -25,9 +24,11 @@ internal sealed class Patience : IAsyncDisposable
     /// <param name="isWaiting">Something is waited for now.</param>
     /// <param name="what">What did not happen: the beginning of a sentence.</param>
     /// <param name="interrupted">Ends the waiting too.</param>
-    public Patience(WitnessWatch watch, TimeSpan? chosen, TimeSpan? byDefault, Func<bool> isWaiting, string what, CancellationToken interrupted)
+    public IdleTimeout(WitnessWatch watch, TimeSpan? chosen, TimeSpan? byDefault, Func<bool> isWaiting, string what, CancellationToken interrupted)
     {
         _watch = watch;
+        _timer = new PeriodicTimer(Step, watch.Time);
+        _since = watch.Time.GetTimestamp();
         _source = CancellationTokenSource.CreateLinkedTokenSource(interrupted);
         _watching = WatchAsync(chosen ?? byDefault, chosen, isWaiting, what);
     }
@@ -50,7 +51,7 @@ internal sealed class Patience : IAsyncDisposable
     /// <summary>Something moved.</summary>
     public void OnProgress()
     {
-        Volatile.Write(ref _since, Stopwatch.GetTimestamp());
+        Volatile.Write(ref _since, _watch.Time.GetTimestamp());
         _watch.OnProgress();
     }
 
@@ -85,7 +86,7 @@ internal sealed class Patience : IAsyncDisposable
         while (await _timer.WaitForNextTickAsync())
         {
             // A long wait is checked less often, so that an idle subscriber sleeps.
-            TimeSpan step = Stopwatch.GetElapsedTime(Volatile.Read(ref _since)) / 20;
+            TimeSpan step = _watch.Time.GetElapsedTime(Volatile.Read(ref _since)) / 20;
             _timer.Period = step < Step ? Step : step > StepMax ? StepMax : step;
             if (IsUnwanted())
             {
@@ -108,7 +109,7 @@ internal sealed class Patience : IAsyncDisposable
                 continue;
             }
 
-            TimeSpan waited = Stopwatch.GetElapsedTime(since);
+            TimeSpan waited = _watch.Time.GetElapsedTime(since);
 
             // A quorum is not required, because a witness seems lost while its connection is full of a batch.
             bool isBusy = line?.IsBusy(waited, moved) == true && _watch.WasReached && _watch.KnownCause is null;
