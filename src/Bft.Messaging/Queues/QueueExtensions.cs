@@ -120,7 +120,7 @@ public static class QueueExtensions
     {
         while (!opening.IsCompleted)
         {
-            await opening.WaitAsync(TimeSpan.FromSeconds(2)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await opening.WaitAsync(TimeSpan.FromSeconds(2), bus.Client.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
             // One refusal explains an opening that is late, because a crowd of workers also makes witnesses slow to answer.
             if (!opening.IsCompleted && RoomCheck.WhyNoRoom(bus.Client, witnesses: 1) is { } why)
