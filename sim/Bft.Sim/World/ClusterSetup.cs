@@ -1,6 +1,5 @@
 using Bft.Configuration;
 using Bft.Crypto;
-using Bft.Node;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Publishing;

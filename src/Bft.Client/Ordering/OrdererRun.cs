@@ -115,7 +115,7 @@ internal sealed class OrdererRun
             await Task.WhenAll(tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (hasRead.Task.IsCompleted && tasks[2].Exception?.InnerException is null or PublishException)
             {
-                using CancellationTokenSource soon = _client.Time.StartTimeout(options.DisposeTimeout);
+                using CancellationTokenSource soon = _client.Time.StartTimeout(options.DisposeTimeout, CancellationToken.None);
 
                 // After a failed reading the orderer starts again at once, and can go on leading.
                 if (stopping.IsCancellationRequested)

@@ -2,7 +2,6 @@ using System.Runtime.CompilerServices;
 using Bft.Configuration;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
-using Cursor = Bft.Protocol.Receiving.Cursor;
 using CursorPosition = Bft.Protocol.Receiving.CursorPosition;
 
 namespace Bft.Client;

@@ -195,7 +195,8 @@ internal sealed class Spool : IDisposable
         string spools = Path.Combine(data, "spool");
         foreach (string other in Directory.Exists(spools) ? Directory.GetDirectories(spools, $"{TemporaryPrefix}*") : [])
         {
-            using DirectoryLock? abandoned = TimeProvider.System.GetUtcNow() - Directory.GetCreationTimeUtc(other) > TimeSpan.FromMinutes(1) ? DirectoryLock.TryTake(other) : null;
+            TimeSpan age = TimeProvider.System.GetUtcNow().UtcDateTime - Directory.GetCreationTimeUtc(other);
+            using DirectoryLock? abandoned = age > TimeSpan.FromMinutes(1) ? DirectoryLock.TryTake(other) : null;
             if (abandoned is not null)
             {
                 TryDelete(other);
