@@ -55,7 +55,7 @@ internal sealed class TopicPolicies(ClusterDirectory directory, KnownClients cli
             // M1: an entry with the topic's own name only changes the built-in one, and has often copied its age.
             bool isBuiltIn = source == PolicySource.BuiltIn || (source == PolicySource.Directory && entry.Name == topic.Name);
 #if PLANTED
-            isBuiltIn &= !Planted.Is("unread-mail-ages-out");
+            isBuiltIn &= !Crypto.Planted.Is("unread-mail-ages-out");
 #endif
 
             // A client that is blocked, or whose record does not count, may come back for its mail.

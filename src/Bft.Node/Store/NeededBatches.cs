@@ -8,7 +8,7 @@ internal static class NeededBatches
     /// <summary>U3: tells whether a consumer may need one of a stream's batches before this end.</summary>
     public static bool IsNeeded(this RetentionPolicy policy, StreamLog log, Sequence end) =>
 #if PLANTED
-        !Planted.Is("retention-ignores-consumers") &&
+        !Crypto.Planted.Is("retention-ignores-consumers") &&
 #endif
         policy.Consumers.Count > 0 && end > log.NeededFrom(policy.Consumers);
 }
