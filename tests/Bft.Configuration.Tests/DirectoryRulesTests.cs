@@ -72,10 +72,10 @@ public sealed class DirectoryRulesTests
         DirectoryEdit other = new(Cluster, Second, Ed25519.Instance);
         other.SetTopic(new("acme/a", ["*"], []));
         Change(edit => edit.RemoveTopic("acme/a"));
-        _records.AddRange(other.ToRecords().Select(record => (Second, record)));
+        _records.AddRange(other.Records.ToRecords().Select(record => (Second, record)));
 
         Assert.Empty(Cluster.Directory.Topics);
-        Assert.Contains("at the same time", other.WhyLost(Cluster.Directory), StringComparison.Ordinal);
+        Assert.Contains("at the same time", other.Records.WhyLost(Cluster.Directory), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -255,7 +255,7 @@ public sealed class DirectoryRulesTests
         {
             DirectoryEdit edit = new(Cluster, Acme, Ed25519.Instance);
             edit.AddClient(client);
-            return edit.Purges.Select(purge => purge.Pattern);
+            return edit.Draft.Purges.Select(purge => purge.Pattern);
         }
     }
 
@@ -433,7 +433,7 @@ public sealed class DirectoryRulesTests
 
         DirectoryEdit edit = Change(edit => edit.Confirm([seen]));
 
-        Assert.Empty(edit.Purges);
+        Assert.Empty(edit.Draft.Purges);
         Assert.Equal(1UL, edit.Confirmed?.Version);
         Assert.Empty(Cluster.Directory.Clients);
         Assert.All(["acme/gone", "acme/new"], name => Assert.False(Cluster.MayRead(new(name), Listed), name));
@@ -460,10 +460,10 @@ public sealed class DirectoryRulesTests
         edit.Apply(DirectoryFile.Parse("topics: {'inbox/*': {}, 'globex/*': {}}", "f"), prune: true);
 
         bool IsPurged(string name) =>
-            edit.Purges.Any(purge => TopicPatterns.Covers(purge.Pattern, name) && purge.Includes(new(name)));
+            edit.Draft.Purges.Any(purge => TopicPatterns.Covers(purge.Pattern, name) && purge.Includes(new(name)));
         Assert.Equal((true, false), (IsPurged("inbox/dan@globex"), IsPurged("globex/a")));
-        Assert.All(edit.ToSteps().Revoking, record => Assert.Equal("dan@globex", record.Entry.Name));
-        Assert.Equal("globex/a", Assert.Single(edit.ToSteps().Removing).Entry.Name);
+        Assert.All(edit.Records.ToSteps().Revoking, record => Assert.Equal("dan@globex", record.Entry.Name));
+        Assert.Equal("globex/a", Assert.Single(edit.Records.ToSteps().Removing).Entry.Name);
     }
 
     [Fact]
@@ -473,7 +473,7 @@ public sealed class DirectoryRulesTests
         Change(edit => edit.SetTopic(new("acme/a", [], ["alice", "listed"])));
         DirectoryEdit interrupted = new(Cluster, Acme, Ed25519.Instance);
         interrupted.RemoveClient("alice");
-        _records.AddRange(interrupted.ToSteps().Revoking.Select(record => (Acme, record)));
+        _records.AddRange(interrupted.Records.ToSteps().Revoking.Select(record => (Acme, record)));
 
         Change(edit => edit.AddClient(Client("alice@acme", 9)));
 
@@ -552,7 +552,7 @@ public sealed class DirectoryRulesTests
         failed.RemoveTopic("acme/a", keepMessages: true);
         later.SetTopic(new("acme/a", ["*"], []));
 
-        _records.AddRange(later.ToSteps(2000).Setting.Concat(failed.ToSteps(1000).Removing).Select(record => (Acme, record)));
+        _records.AddRange(later.Records.ToSteps(2000).Setting.Concat(failed.Records.ToSteps(1000).Removing).Select(record => (Acme, record)));
 
         Assert.Equal(["*"], Assert.Single(Cluster.Directory.Topics).Publishers);
     }
@@ -568,10 +568,10 @@ public sealed class DirectoryRulesTests
         Change(edit => edit.RemoveTopic("acme/kept", keepMessages: true));
         Change(edit => edit.RotateClient(Client("bob@acme", 9)));
 
-        PurgeRequest purge = Assert.Single(prefix.Rebase(Cluster, null).Purges);
+        PurgeRequest purge = Assert.Single(prefix.Rebase(Cluster, null).Draft.Purges);
         Assert.True(purge.Includes(new Topic("acme/other")));
         Assert.False(purge.Includes(new Topic("acme/kept")));
-        Assert.Empty(prefix.Rebase(Cluster, prefix.Changes).Purges);
+        Assert.Empty(prefix.Rebase(Cluster, prefix.Changes).Draft.Purges);
         Assert.Throws<DirectoryException>(() => client.Rebase(Cluster, null));
     }
 
@@ -605,7 +605,7 @@ public sealed class DirectoryRulesTests
     {
         DirectoryEdit edit = new(Cluster, Acme, Ed25519.Instance);
         change(edit);
-        _records.AddRange(edit.ToRecords().Select(record => (Acme, record)));
+        _records.AddRange(edit.Records.ToRecords().Select(record => (Acme, record)));
         return edit;
     }
 

@@ -46,7 +46,7 @@ public sealed class GroupSubjectsTests
     {
         DirectoryEdit edit = Change(edit => edit.KeepUntilDone("jobs", ["mill=image/#", "audit", "mill=icon"]));
 
-        Assert.Equal([EntryKind.Subjects, EntryKind.Consumers], edit.Pack(edit.ToRecords()).Select(change => change.Single().Entry.Id.Kind));
+        Assert.Equal([EntryKind.Subjects, EntryKind.Consumers], edit.Records.Pack(edit.Records.ToRecords()).Select(change => change.Single().Entry.Id.Kind));
         Assert.Equal(["group/audit", "group/mill"], Cluster.PolicyFor(Jobs)!.UntilDone);
         Assert.Equal(["group/audit", "group/mill=icon", "group/mill=image/#"], Cluster.RulesOf(Jobs).UntilDoneWords());
     }
@@ -99,7 +99,7 @@ public sealed class GroupSubjectsTests
     {
         DirectoryEdit edit = new(Cluster, Admin, Ed25519.Instance);
         change(edit);
-        _records.AddRange(edit.ToRecords());
+        _records.AddRange(edit.Records.ToRecords());
         return edit;
     }
 }

@@ -23,7 +23,7 @@ internal sealed class HonestOwner(SimulatedCluster cluster, int id, string name)
 
         bool lacksPromise = _wantsPromise && Settings.PromiseOf(Topic) is null;
         bool lacksOrderers = Orderers.Any()
-            && edit.FindOrder(Topic.Name)?.Orderers.ToHashSet().SetEquals(Orderers.Select(orderer => orderer.Key)) != true;
+            && edit.Orders.FindOrder(Topic.Name)?.Orderers.ToHashSet().SetEquals(Orderers.Select(orderer => orderer.Key)) != true;
 
         // A command that was cut short may have named consumers and not added them yet.
         bool lacksConsumers = Settings.PolicyFor(Topic)?.UntilDone.Any(name => edit.FindClient(name) is null) == true;

@@ -16,17 +16,17 @@ internal sealed partial class AdminParty
     }
 
     private async Task<DirectoryChange?> TryHoardPurgeAsync(DirectoryEdit edit) =>
-        edit.Promises.Count > 0 && NextLot().Below(3) == 0 ? await PreparePurgeAsync(edit).ConfigureAwait(false) : null;
+        edit.Draft.Promises.Count > 0 && NextLot().Below(3) == 0 ? await PreparePurgeAsync(edit).ConfigureAwait(false) : null;
 
     private async Task TryBreakPromiseAsync(DirectoryEdit edit, DirectoryChange? hoarded)
     {
-        if (edit.Promises.Count > 0)
+        if (edit.Draft.Promises.Count > 0)
         {
             PublishAlone(hoarded ?? await PreparePurgeAsync(edit).ConfigureAwait(false));
             Cluster.Probe("purge published after a promise (A2)", Id);
 
             // The witnesses must raise this counter above the purge that they have signed.
-            TopicPromise fromStart = edit.Promises[0] with { Promise = edit.Promises[0].Promise with { FirstCounter = 0 } };
+            TopicPromise fromStart = edit.Draft.Promises[0] with { Promise = edit.Draft.Promises[0].Promise with { FirstCounter = 0 } };
             await PublishAsync([await new PromiseConsents(this, edit).CollectAsync(fromStart).ConfigureAwait(false)]).ConfigureAwait(false);
         }
     }
@@ -52,7 +52,7 @@ internal sealed partial class AdminParty
 
     private async Task<DirectoryChange> PreparePurgeAsync(DirectoryEdit edit)
     {
-        DirectoryRecord purge = new(new TopicPurge(edit.Promises[0].Name), (ulong)(ClockMs + NextLot().Of([0, 3000])));
+        DirectoryRecord purge = new(new TopicPurge(edit.Draft.Promises[0].Name), (ulong)(ClockMs + NextLot().Of([0, 3000])));
         if (_story.ClosesStreams)
         {
             await PublishAsync([new DirectoryChange("a", ClockMs, [purge with { Entry = new TopicClosing(purge.Entry.Name) }])]).ConfigureAwait(false);

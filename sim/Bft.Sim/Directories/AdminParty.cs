@@ -153,7 +153,7 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
         try
         {
             Edit(edit, ref lot);
-            edit.ToRecords();
+            edit.Records.ToRecords();
         }
         catch (DirectoryException)
         {

@@ -9,7 +9,7 @@ namespace Bft.Cli.Dev;
 /// <summary>Runs the clients of `bft dev` whose names begin with "orderer", each from when a topic first names it.</summary>
 internal sealed class DevOrderers(ClusterFolder folder, TimeProvider time, Action<OrdererNotice> show)
 {
-    private const string Name = DirectoryEdit.OrdererName;
+    private const string Name = OrderEdits.OrdererName;
 
     private readonly Dictionary<PublicKey, Task> _running = []; // bound: the keys in the folder
 

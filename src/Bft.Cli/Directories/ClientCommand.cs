@@ -193,7 +193,7 @@ internal static class ClientCommand
             (DirectoryEdit trial, DirectoryClient entry) =
                 (new(edit.Cluster, edit.Admin, Ed25519.Instance), DirectoryClient.Sign(name, key, null));
             change(trial, entry);
-            _ = trial.ToRecords();
+            _ = trial.Records.ToRecords();
             if (session.Get(DirectoryRun.DryRun))
             {
                 return entry;

@@ -56,7 +56,7 @@ internal static class DirectoryRun
             }
 
             IReadOnlyList<TopicInfo> doomed = await ReadAsync(session, connection, stop => directory.PreviewAsync(edit, stop));
-            TopicInfo[] purged = [.. doomed.Where(one => edit.IsPurged(one.Topic))];
+            TopicInfo[] purged = [.. doomed.Where(one => edit.Draft.IsPurged(one.Topic))];
             TopicInfo[] shortened = [.. doomed.Except(purged)];
             edit.Notes.Distinct(StringComparer.Ordinal).Take(ShownMax).ToList().ForEach(note => Session.Warn($"warning: {note}"));
             if (session.Get(DryRun))
@@ -71,7 +71,7 @@ internal static class DirectoryRun
             }
 
             CommandException.ThrowIf(
-                edit.RetiresOrderer && !session.Get(Yes) && !await Question.AskForAsync(session, "Type 'retire' to go on:", "retire"),
+                edit.Orders.RetiresOrderer && !session.Get(Yes) && !await Question.AskForAsync(session, "Type 'retire' to go on:", "retire"),
                 "that was not confirmed, so nothing was changed. Scripts pass --yes.");
             if (edit.Confirmed is not null && edit.Organisation.Admins.Count > 1 && !session.Get(Yes))
             {
@@ -158,7 +158,7 @@ internal static class DirectoryRun
 
     private static async Task ConfirmAsync(Session session, DirectoryEdit edit, TopicInfo[] purged, TopicInfo[] shortened, string word)
     {
-        ClusterFile after = edit.Preview();
+        ClusterFile after = edit.Draft.Preview();
         string[] letters = purged.Any(topic => !topic.Topic.Name.StartsWith("dead/", StringComparison.Ordinal))
             ? ["Dead letters of purged jobs are not deleted, but only the workers that wrote them can then read them."]
             : [];
@@ -176,7 +176,7 @@ internal static class DirectoryRun
 
     private static void Show(Session session, ClusterFile cluster, DirectoryEdit edit, DirectoryResult result, TopicInfo[] shortened)
     {
-        ClusterFile after = shortened is [] ? cluster : edit.Preview();
+        ClusterFile after = shortened is [] ? cluster : edit.Draft.Preview();
         RevokedRight[] revoked = [.. RevokedRight.By(edit)];
         (bool isDry, int witnesses) = (session.Get(DryRun), cluster.Committee.Size.Count);
         session.Event(new DirectoryChangeEvent(

@@ -19,7 +19,7 @@ internal sealed class ListOptions(EntryLists list, string name, string who)
     {
         IEnumerable<string> Given(Option<string[]> option) => (session.Has(option) ? session.Get(option) : [])
             .SelectMany(text => text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
-            .Select(item => before.Contains(item, StringComparer.Ordinal) ? item : edit.ListName(item));
+            .Select(item => before.Contains(item, StringComparer.Ordinal) ? item : edit.Draft.ListName(item));
         string[] after =
             [.. (session.Has(Set) ? Given(Set) : before).Concat(Given(_add))
                 .Except(Given(_remove), StringComparer.Ordinal)];

@@ -58,7 +58,7 @@ internal static class GroupEntryCommands
     /// <summary>A group that nobody has added takes its members from a wider entry.</summary>
     private static IReadOnlyList<string> PresentMembers(DirectoryEdit edit, string group)
     {
-        string progress = BuiltInTopics.Progress + edit.GroupName(group);
+        string progress = BuiltInTopics.Progress + edit.Draft.GroupName(group);
         return Topic.WhyIllegal(progress) is null ? edit.Cluster.RulesOf(new Topic(progress)).Entry?.Publishers ?? [] : [];
     }
 

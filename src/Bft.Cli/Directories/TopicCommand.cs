@@ -143,8 +143,8 @@ internal static class TopicCommand
         Set(session, edit, known ?? (isPromised ? new DirectoryTopic(name, wider.Publishers, wider.Readers) : wider with { Name = name }));
         if (known is null && !session.Has(UntilDone) && !BuiltInTopics.Includes(name))
         {
-            edit.SetConsumers(name, edit.ConsumersOf(name), edit.Cluster.PolicyFor(TopicOf(session))?.UntilDone ?? []);
-            edit.SetSubjects(name, edit.Cluster.RulesOf(TopicOf(session)).Subjects);
+            edit.Consumers.SetConsumers(name, edit.Consumers.ConsumersOf(name), edit.Cluster.PolicyFor(TopicOf(session))?.UntilDone ?? []);
+            edit.Consumers.SetSubjects(name, edit.Cluster.RulesOf(TopicOf(session)).Subjects);
         }
 
         CommandException.ThrowIf(
@@ -232,7 +232,7 @@ internal static class TopicCommand
         }
 
         edit.SetOrderers(topic.Name, session.Has(Orderers) ? names : null);
-        if (topic.RetainAge is null && (topic.RetainBytes is not null || edit.ConsumersOf(topic.Name) is not []))
+        if (topic.RetainAge is null && (topic.RetainBytes is not null || edit.Consumers.ConsumersOf(topic.Name) is not []))
         {
             edit.Note($"The records of the order are kept for ever, unless you give '{topic.Name}' a --retain-age too.");
         }

@@ -266,7 +266,7 @@ internal static class OrderCommand
         await DirectoryRun.Changing((_, edit) =>
         {
             CommandException.ThrowIf(
-                !AreNamed(edit.FindOrder(topic)), "the topic's orderers were changed meanwhile. Run the command again.", ExitCode.Invalid);
+                !AreNamed(edit.Orders.FindOrder(topic)), "the topic's orderers were changed meanwhile. Run the command again.", ExitCode.Invalid);
             edit.DropFormerOrderers(topic);
         })(session);
 

@@ -26,17 +26,17 @@ internal static class LostChanges
             // A purged mailbox shows that the name has gone to another client, which must not get the restored mail.
             bool isReused = entry is DirectoryClient client && purged.Contains(BuiltInTopics.Inbox + client.Name)
                 && edit.FindClient(client.Name) is { } restored && restored.Key != client.Key;
-            edit.Repeat(isReused ? new Removal(EntryKind.Client, entry.Name) : entry);
+            RepeatOne(edit, isReused ? new Removal(EntryKind.Client, entry.Name) : entry);
         }
 
-        ClusterFile after = edit.Preview();
+        ClusterFile after = edit.Draft.Preview();
         foreach (Topic topic in purged.Order(StringComparer.Ordinal).Select(name => new Topic(name)))
         {
             // A later list of readers was not meant for the messages that the restore has brought back.
             if (edit.Cluster.RulesOf(topic).Entry is { } before && after.RulesOf(topic).Entry is { } later
                 && BuiltInTopics.OrderedBy(topic.Name) is null && DirectoryNames.Beyond(later.Readers, before.Readers).Any())
             {
-                edit.Repeat(new DirectoryTopic(topic.Name, [], []));
+                RepeatOne(edit, new DirectoryTopic(topic.Name, [], []));
             }
         }
 
@@ -50,6 +50,32 @@ internal static class LostChanges
             earlier.Select(copy => copy.EntriesOf(own.Name)?.Records.GetValueOrDefault(entry.Id) ?? default)
                 .FirstOrDefault(signed => ReferenceEquals(signed.Record?.Entry, entry)) is { Record: { } record } found
             && own.Admins.Contains(found.Admin) && !now.Void.Replaces(record);
+    }
+
+    /// <summary>B8: repeats a lost change. The restore may be meant to undo a deletion, so a topic or group is only closed.</summary>
+    private static void RepeatOne(DirectoryEdit edit, DirectoryEntry lost)
+    {
+        switch (lost)
+        {
+            case Removal { StaysClosed: true } when edit.Draft.FindTopic(lost.Name) is null:
+                edit.Draft.Put(new DirectoryTopic(lost.Name, [], []));
+                break;
+            case Removal { Kind: EntryKind.Topic }:
+                edit.Topics.RemoveTopic(lost.Name, keepMessages: true);
+                break;
+            case Removal { Kind: EntryKind.Group }:
+                edit.Draft.Put(new DirectoryGroup(lost.Name, []));
+                break;
+            case TopicOrder order when edit.Draft.FindTopic(order.Name) is not null && !edit.Draft.Cluster.Directory.IsSecond(order):
+                edit.ReplacesOrders = true;
+                edit.Orders.ContinueOrder(order);
+                break;
+            case not (CounterEntry or TopicOrder or Removal { Kind: EntryKind.Order }):
+                edit.Draft.Put(lost);
+                break;
+            default:
+                break;
+        }
     }
 
     private static IEnumerable<DirectoryEntry> RecordsOf(OrganisationEntries? earlier, OrganisationEntries? now) =>

@@ -125,7 +125,7 @@ public sealed class PurgeTests : DirectoryCluster
         await PublishAsync(Acme, Orders.Name, "secret");
         DirectoryEdit interrupted = await Acme.Directory.EditAsync(Token);
         interrupted.RemoveTopic(Orders.Name);
-        await PublishRawAsync(Acme, "acme", [.. interrupted.ToSteps().Revoking.Select(record => record.Entry)]);
+        await PublishRawAsync(Acme, "acme", [.. interrupted.Records.ToSteps().Revoking.Select(record => record.Entry)]);
         await UntilAsync(async () => !(await Acme.Directory.RefreshAsync(Token)).MayRead(Orders, Acme.Identity));
         BftClient listed = Cluster.Connect("listed");
         await Assert.ThrowsAsync<SubscriptionRefusedException>(() => ReadAsync(listed, Orders.Name));

@@ -82,7 +82,7 @@ public sealed class OneOrderTests : DirectoryCluster
         TopicOrder order = await BeginOrderAsync();
         await ChangeAsync(edit => edit.SetOrderers("acme/later", ["listed"]));
 
-        Assert.Equal(failed.FindOrder(Bids)!.OrderId, order.OrderId);
+        Assert.Equal(failed.Orders.FindOrder(Bids)!.OrderId, order.OrderId);
         Assert.True(Acme.Cluster.Directory.OrderOf("acme/later")!.Wanted.Serial > order.Wanted.Serial);
     }
 

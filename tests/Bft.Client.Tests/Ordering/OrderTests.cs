@@ -442,7 +442,7 @@ public sealed class OrderTests : DirectoryCluster
         // O9: the forged serial has left room for further replacements.
         DirectoryEdit replacing = await next.Directory.EditAsync(Token);
         replacing.SetOrderers(Bids, ["listed"]);
-        Assert.InRange(replacing.FindOrder(Bids)!.Wanted.Serial, corrected.Wanted.Serial + 1, (long)Sequence.MaxValue);
+        Assert.InRange(replacing.Orders.FindOrder(Bids)!.Wanted.Serial, corrected.Wanted.Serial + 1, (long)Sequence.MaxValue);
 
         await using Running running = new(Token);
         running.Start(_orderers["a@acme"]);

@@ -58,7 +58,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
 
     private void RequireWon(IEnumerable<DirectoryEntry>? published = null)
     {
-        if (_edit.WhyLost(host.Settings.Directory, published) is { } lost)
+        if (_edit.Records.WhyLost(host.Settings.Directory, published) is { } lost)
         {
             throw new DirectoryException(lost);
         }
@@ -69,7 +69,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
 #if PLANTED
         nowMs = Crypto.Planted.Is("failed-change-overrules-later") ? 0 : nowMs;
 #endif
-        (DirectoryRecord[] revoking, DirectoryRecord[] setting, DirectoryRecord[] removing) = _edit.ToSteps(nowMs);
+        (DirectoryRecord[] revoking, DirectoryRecord[] setting, DirectoryRecord[] removing) = _edit.Records.ToSteps(nowMs);
         _pending = null;
         await RequireRemovableAsync().ConfigureAwait(false);
         await RequireEmptyForSecondOrdersAsync().ConfigureAwait(false);
@@ -85,7 +85,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         await CloseAndPurgeAsync(_edit.AdoptedPurges).ConfigureAwait(false);
         await PublishAsync(_edit.Confirmed is { } confirmation ? [confirmation] : []).ConfigureAwait(false);
         _pending ??= await ConfirmAsync([], []).ConfigureAwait(false);
-        foreach (TopicPromise promise in _edit.Promises)
+        foreach (TopicPromise promise in _edit.Draft.Promises)
         {
             await PromiseAsync(promise).ConfigureAwait(false);
         }
@@ -94,7 +94,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
     /// <summary>A1: the admin may not have read a former admin's promise, so it asks before it takes a topic's rights away.</summary>
     private async Task RequireRemovableAsync()
     {
-        PurgeRequest[] removals = [.. _edit.Purges.Where(one => one.IsRemoval && !BuiltInTopics.Includes(one.Pattern))];
+        PurgeRequest[] removals = [.. _edit.Draft.Purges.Where(one => one.IsRemoval && !BuiltInTopics.Includes(one.Pattern))];
         if (removals is [] || host.Settings.Directory.Organisations.Count == 1)
         {
             return;
@@ -177,7 +177,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
 
     private async Task PurgeAsync(bool isFirst)
     {
-        PurgeRequest[] due = [.. _edit.Purges.Where(one => one.IsFirst == isFirst)];
+        PurgeRequest[] due = [.. _edit.Draft.Purges.Where(one => one.IsFirst == isFirst)];
         TopicInfo[] found = await host.FindAsync(_edit, due).ConfigureAwait(false);
         _purged.AddRange(found);
 
@@ -186,7 +186,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
             .Select(one => new Topic(BuiltInTopics.Order + one.Topic.Name))]).ConfigureAwait(false)).ConfigureAwait(false);
         TopicInfo[] copies = await FindCopiesAsync(found).ConfigureAwait(false);
         _purged.AddRange(copies);
-        Topic[] topics = [.. copies.Concat(found).Select(one => one.Topic).Union(isFirst ? [] : _edit.NamedPurges)
+        Topic[] topics = [.. copies.Concat(found).Select(one => one.Topic).Union(isFirst ? [] : _edit.Draft.NamedPurges)
             .Union(due.Where(one => one.IncludesEmpty).Select(one => new Topic(one.Pattern)))];
         long begunMs = host.SteadyMs;
         DirectoryRecord[] first = await PurgesOfAsync(topics).ConfigureAwait(false);
@@ -199,7 +199,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         // Nobody may publish to a topic that is being removed, so whatever it still has was missed.
         TopicInfo[] left = isFirst || found.Length == 0
             ? []
-            : await host.FindAsync(_edit, _edit.Purges.Where(one => one.IsRemoval)).ConfigureAwait(false);
+            : await host.FindAsync(_edit, _edit.Draft.Purges.Where(one => one.IsRemoval)).ConfigureAwait(false);
         HashSet<string> missed = new(left.Select(one => one.Topic.Name), StringComparer.Ordinal);
         await CloseAndPurgeAsync([.. second.Where((purge, place) =>
             purge.Version > first[place].Version + passedMs || missed.Contains(purge.Entry.Name))]).ConfigureAwait(false);
@@ -235,7 +235,7 @@ internal sealed class AdminCommand(IAdminHost host, DirectoryEdit asked)
         }
 
         List<DirectoryChange> changes = [];
-        foreach (List<DirectoryRecord> part in _edit.Pack(records))
+        foreach (List<DirectoryRecord> part in _edit.Records.Pack(records))
         {
             changes.Add(new DirectoryChange(_edit.Organisation.Name, host.ClockMs, part)
             {

@@ -165,9 +165,9 @@ public sealed class ClientDirectory
     public async Task<IReadOnlyList<TopicInfo>> PreviewAsync(DirectoryEdit edit, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(edit);
-        _ = edit.ToRecords();
+        _ = edit.Records.ToRecords();
         await CheckNamesAsync(edit, cancellationToken).ConfigureAwait(false);
-        TopicInfo[] purged = await FindAsync(edit, edit.Purges, cancellationToken).ConfigureAwait(false);
+        TopicInfo[] purged = await FindAsync(edit, edit.Draft.Purges, cancellationToken).ConfigureAwait(false);
         List<TopicInfo> shortened = await new RetentionPreview(_client, edit).FindAsync(cancellationToken).ConfigureAwait(false);
         return [.. purged.UnionBy(shortened, one => one.Topic)];
     }
@@ -270,9 +270,9 @@ public sealed class ClientDirectory
 
     private async Task CheckNamesAsync(DirectoryEdit edit, CancellationToken cancellationToken)
     {
-        if (edit.NeedsWholeDirectory)
+        if (edit.Clients.NeedsWholeDirectory)
         {
-            edit.CheckAgainst(await RefreshAsync(cancellationToken).ConfigureAwait(false));
+            edit.Clients.CheckAgainst(await RefreshAsync(cancellationToken).ConfigureAwait(false));
         }
     }
 

@@ -10,7 +10,7 @@ internal sealed class RetentionPreview(BftClient client, DirectoryEdit edit)
     /// <summary>A message that has less time left than this is as good as deleted, because nobody would notice in time.</summary>
     private static readonly TimeSpan Margin = TimeSpan.FromMinutes(10);
 
-    private ClusterFile After => field ??= edit.Preview();
+    private ClusterFile After => field ??= edit.Draft.Preview();
 
     public async Task<List<TopicInfo>> FindAsync(CancellationToken cancellationToken)
     {

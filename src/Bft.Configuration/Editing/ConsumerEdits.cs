@@ -1,21 +1,28 @@
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using static Bft.Configuration.EditDraft;
 
 namespace Bft.Configuration;
 
-// U1: the consumers for which topics keep their messages.
-public sealed partial class DirectoryEdit
+/// <summary>U1: names the consumers for which topics keep their messages.</summary>
+internal sealed class ConsumerEdits(EditDraft draft)
 {
     private const string ClientPrefix = "client/";
 
-    internal IReadOnlyList<string> ConsumersOf(string pattern) =>
-        (Find(new(EntryKind.Consumers, pattern)) as TopicConsumers)?.Consumers ?? [];
+    public void KeepUntilDone(string pattern, IEnumerable<string> consumers)
+    {
+        Refuse(draft.FindTopic(pattern) is null ? $"The topic '{pattern}' needs an entry of its own first." : null);
+        NameConsumers(pattern, consumers);
+    }
+
+    public IReadOnlyList<string> ConsumersOf(string pattern) =>
+        (draft.Find(new(EntryKind.Consumers, pattern)) as TopicConsumers)?.Consumers ?? [];
 
     /// <summary>Takes full names, which need not exist any more.</summary>
-    internal void SetConsumers(string pattern, IReadOnlyList<string> before, IReadOnlyList<string> after)
+    public void SetConsumers(string pattern, IReadOnlyList<string> before, IReadOnlyList<string> after)
     {
         Refuse(after.Count > TopicConsumers.CountMax ? $"A topic can name at most {TopicConsumers.CountMax} consumers." : null);
-        if (before.SequenceEqual(after, StringComparer.Ordinal) && !Cluster.Directory.HasVoidConsumers(pattern))
+        if (before.SequenceEqual(after, StringComparer.Ordinal) && !draft.Cluster.Directory.HasVoidConsumers(pattern))
         {
             return;
         }
@@ -27,21 +34,34 @@ public sealed partial class DirectoryEdit
             throw EntryMerge.ConflictIn(entry);
         }
 
-        Put(entry);
-        _replay.Add(later => later.SetConsumers(pattern, before, after));
+        draft.Put(entry);
+        draft.Replay.Add(later => later.Consumers.SetConsumers(pattern, before, after));
         foreach (string dropped in before.Except(after, StringComparer.Ordinal))
         {
-            Note($"'{pattern}' no longer keeps messages for {dropped}.");
+            draft.Note($"'{pattern}' no longer keeps messages for {dropped}.");
         }
     }
 
-    internal void SetSubjects(string pattern, IReadOnlyList<GroupSubject> after)
+    public void SetSubjects(string pattern, IReadOnlyList<GroupSubject> after)
     {
         Refuse(after.Count > TopicSubjects.CountMax ? $"A topic can name at most {TopicSubjects.CountMax} subjects." : null);
-        if (!after.SequenceEqual((Find(new(EntryKind.Subjects, pattern)) as TopicSubjects)?.Subjects ?? []))
+        if (!after.SequenceEqual((draft.Find(new(EntryKind.Subjects, pattern)) as TopicSubjects)?.Subjects ?? []))
         {
-            Put(new TopicSubjects(pattern, after));
-            _replay.Add(later => later.SetSubjects(pattern, after));
+            draft.Put(new TopicSubjects(pattern, after));
+            draft.Replay.Add(later => later.Consumers.SetSubjects(pattern, after));
+        }
+    }
+
+    public void RemoveConsumer(string consumer)
+    {
+        foreach (TopicConsumers held in draft.Entries.OfType<TopicConsumers>().ToArray())
+        {
+            draft.Put(held with { Consumers = [.. held.Consumers.Where(other => other != consumer)] });
+        }
+
+        if (draft.Cluster.Directory.HasHolds)
+        {
+            draft.Purges.Add(new PurgeRequest(BuiltInTopics.Parked + "*", topic => BuiltInTopics.ConsumerOf(topic.Name) == consumer));
         }
     }
 
@@ -78,26 +98,13 @@ public sealed partial class DirectoryEdit
         bool isGroup = TopicConsumers.IsGroup(name);
         bool isClient = name.StartsWith(ClientPrefix, StringComparison.Ordinal);
         string plain = isGroup || isClient ? name.Split('/', 2)[1] : name;
-        string group = BuiltInTopics.Progress + (FindGroup(plain)?.Name ?? plain);
-        string client = ListName(plain);
-        bool hasGroup = !isClient && (FindGroup(plain) is not null || Cluster.Rules.HasConsumer(group));
-        bool hasClient = !isGroup && (FindClient(plain) is not null || Cluster.Rules.HasConsumer(client));
+        string group = BuiltInTopics.Progress + (draft.FindGroup(plain)?.Name ?? plain);
+        string client = draft.ListName(plain);
+        bool hasGroup = !isClient && (draft.FindGroup(plain) is not null || draft.Cluster.Rules.HasConsumer(group));
+        bool hasClient = !isGroup && (draft.FindClient(plain) is not null || draft.Cluster.Rules.HasConsumer(client));
         Refuse(hasGroup && hasClient ? $"'{name}' is both a group and a client. Write group/{name} or client/{name}." : null);
         Refuse(hasGroup || hasClient ? null
             : $"There is no group or client '{name}'. `bft group add` adds a group, and `bft client list` shows the clients.");
         return hasGroup ? group : client;
-    }
-
-    private void RemoveConsumer(string consumer)
-    {
-        foreach (TopicConsumers held in Entries.OfType<TopicConsumers>().ToArray())
-        {
-            Put(held with { Consumers = [.. held.Consumers.Where(other => other != consumer)] });
-        }
-
-        if (Cluster.Directory.HasHolds)
-        {
-            _purges.Add(new PurgeRequest(BuiltInTopics.Parked + "*", topic => BuiltInTopics.ConsumerOf(topic.Name) == consumer));
-        }
     }
 }
