@@ -8,28 +8,25 @@ using Bft.Protocol.Verification;
 
 namespace Bft.Protocol.Roles;
 
-/// <summary>A receiver's side of one topic, all its streams. Implements rules R1 to R5 and R7 of docs/design/protocol.md.</summary>
+/// <summary>A receiver's side of one topic, all its streams. Implements rules R1 to R5, R7, X6 and B6 of docs/design/protocol.md.</summary>
 /// <remarks>Not thread-safe: one thread at a time owns it. Decoding is the host's, after delivery: it never affects order (R1).</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class ReceiverRole
+public sealed class ReceiverRole
 {
     private readonly Committee _committee;
     private readonly BatchVerifier _verifier;
     private readonly ReceiverOptions _options;
     private readonly ReceivedStreams _streams;
     private readonly WatchedTips _watchedTips;
-    private readonly List<ReceivedStream> _watched = [];
+    private readonly DeliveryBuffer _buffer;
     private readonly HandOverDesk _handOvers;
-    private readonly List<ReceivedStream> _cut = []; // those of which somebody named a floor
-    private long _bufferedBytes;
-    private long _bufferedBatches;
+    private readonly List<ReceivedStream> _withFloors = []; // those of which somebody named a floor
     private bool _isStopped;
-    private long _now;
 
     /// <param name="committee">The witnesses.</param>
     /// <param name="verifier">Of their cluster.</param>
     /// <param name="start">Where to begin; copied. Streams that it does not list are delivered from their beginning.</param>
-    /// <param name="options">Bounds and patience.</param>
+    /// <param name="options">Bounds and timeouts.</param>
     /// <exception cref="ArgumentException">An option is illegal.</exception>
     public ReceiverRole(Committee committee, BatchVerifier verifier, Cursor start, ReceiverOptions options)
     {
@@ -46,6 +43,7 @@ public sealed partial class ReceiverRole
         _verifier = verifier;
         _options = options;
         _streams = new ReceivedStreams(committee, start.Copy(), options);
+        _buffer = new DeliveryBuffer(_streams, options);
         _handOvers = new HandOverDesk(committee, options);
         _watchedTips = new WatchedTips(committee, options.StreamsMax);
         Topic = start.Topic;
@@ -54,7 +52,7 @@ public sealed partial class ReceiverRole
     public Topic Topic { get; }
 
     /// <summary>Bodies that wait for delivery. Unit: bytes.</summary>
-    public long BufferedBytes => _bufferedBytes;
+    public long BufferedBytes => _buffer.Bytes;
 
     /// <summary>Statements that wait for delivery, in the stream with the most of them; fewer than two windows.</summary>
     public int BufferedSlotsMax => _streams.All.Select(stream => (int)(stream.End.Value - stream.Next.Value)).DefaultIfEmpty().Max();
@@ -88,7 +86,7 @@ public sealed partial class ReceiverRole
         ArgumentNullException.ThrowIfNull(effects);
         if (!_isStopped && IsKnownCovered(tip) && _streams.Find(tip.Stream) is { } stream && stream.OnTip(from, tip.Sequence))
         {
-            Deliver(stream, effects);
+            _buffer.Deliver(stream, effects);
             return;
         }
 
@@ -122,7 +120,7 @@ public sealed partial class ReceiverRole
 
         if (isProof ? stream.OnTip(from, certificate) : stream.OnTip(from, certificate.Batch.Sequence))
         {
-            Deliver(stream, effects);
+            _buffer.Deliver(stream, effects);
         }
         else
         {
@@ -177,12 +175,12 @@ public sealed partial class ReceiverRole
         }
         else
         {
-            Link(stream, range);
+            _buffer.Link(stream, range);
             stream.Append(range);
-            stream.OnServed(_now);
+            stream.OnServed(_buffer.Now);
         }
 
-        Deliver(stream, effects);
+        _buffer.Deliver(stream, effects);
     }
 
     /// <summary>The body of a slot whose statement came before.</summary>
@@ -220,11 +218,7 @@ public sealed partial class ReceiverRole
             return false;
         }
 
-        buffered.Batch = batch;
-        received.OnServed(_now);
-        _bufferedBytes += body.Length;
-        _bufferedBatches++;
-        Deliver(received, effects);
+        _buffer.Add(received, buffered, batch!, body.Length, effects);
         return true;
     }
 
@@ -245,7 +239,7 @@ public sealed partial class ReceiverRole
             return;
         }
 
-        Skip(received, floor, isLost: false, effects);
+        _buffer.Skip(received, floor, isLost: false, effects);
     }
 
     /// <summary>R4: a witness has cut the slot that it is asked for. When enough say so it is skipped; until then another is to serve.</summary>
@@ -281,7 +275,7 @@ public sealed partial class ReceiverRole
         if (stream.Floors is not { } floors)
         {
             floors = stream.BeginFloors(_watchedTips.IsWatched);
-            _cut.Add(stream);
+            _withFloors.Add(stream);
         }
 
         if (!floors.OnFloor(from, floor, certificate))
@@ -290,7 +284,7 @@ public sealed partial class ReceiverRole
             return;
         }
 
-        if (floors.Accepted(stream.Missing, from, _now) is { } accepted)
+        if (floors.Accepted(stream.Missing, from, _buffer.Now) is { } accepted)
         {
             OnAcceptedFloor(floor.Stream, accepted, effects);
         }
@@ -314,7 +308,7 @@ public sealed partial class ReceiverRole
         }
 
         FindLost(from, effects);
-        foreach (ReceivedStream stream in _cut)
+        foreach (ReceivedStream stream in _withFloors)
         {
             if (_watchedTips.TipOf(from, stream.Id) is null)
             {
@@ -342,13 +336,7 @@ public sealed partial class ReceiverRole
     }
 
     /// <summary>The host does not read for now: nobody lags who had no time.</summary>
-    public void OnPaused()
-    {
-        foreach (ReceivedStream stream in _watched)
-        {
-            stream.OnServing(_now);
-        }
-    }
+    public void OnPaused() => _buffer.RestartWaits();
 
     /// <summary>R4: whether the tips still prove more of the stream than has been served.</summary>
     public bool IsWithheld(StreamId stream) => _streams.Find(stream) is { IsWithheld: true };
@@ -366,7 +354,7 @@ public sealed partial class ReceiverRole
         {
             ReceivedStream stream = _streams.For(slot.Stream);
             stream.OnKnownStored(slot.Sequence);
-            Watch(stream);
+            _buffer.Watch(stream);
         }
     }
 
@@ -385,7 +373,7 @@ public sealed partial class ReceiverRole
             return;
         }
 
-        _handOvers.Answer(from, received, first, last, _now, effects);
+        _handOvers.Answer(from, received, first, last, _buffer.Now, effects);
     }
 
     /// <summary>The connection to a witness is gone: what it served is wanted from others (R7). Its tips stay: they were proven durable.</summary>
@@ -408,47 +396,104 @@ public sealed partial class ReceiverRole
     }
 
     /// <summary>No stream waits for a witness.</summary>
-    internal bool IsIdle => _watched.Count == 0;
+    internal bool IsIdle => _buffer.Watched.Count == 0;
 
     /// <summary>Time passes: hand-overs for what too few witnesses hold (R5), other servers for what the tips show and nobody sent (R4).</summary>
     public void OnTick(ReceiverEffects effects)
     {
         ArgumentNullException.ThrowIfNull(effects);
-        _now++;
+        _buffer.Tick();
         if (_isStopped)
         {
             return;
         }
 
-        foreach (ReceivedStream stream in _watched)
-        {
-            stream.IsWatched = stream.IsGated || stream.IsBehind;
-            if (stream.IsHandOverDue(_now))
-            {
-                stream.OnHandedOver(_now);
-                _handOvers.Begin(stream, stream.Head!.Range.Certificate, effects);
-            }
-
-            if (stream.IsLagDue(_now))
-            {
-                stream.OnAskedFor(_now);
-                if (stream.IsWithheld)
-                {
-                    stream.WantAgain(WantedReason.Withheld, effects);
-                }
-
-                if (stream.HighestTip is { } tip && tip.Batch.Sequence >= stream.Missing)
-                {
-                    // R5: perhaps it was shown to nobody else, and then nobody else can serve it.
-                    _handOvers.Begin(stream, tip, effects);
-                }
-            }
-        }
-
-        _watched.RemoveAll(stream => !stream.IsWatched);
-        if (_now % _options.CatchUpTicks == 0)
+        _buffer.AskForMissing(_handOvers, effects);
+        if (_buffer.Now % _options.CatchUpTicks == 0)
         {
             _watchedTips.FindBehind(_streams.All, effects);
+        }
+    }
+
+    /// <summary>
+    /// The streams that the receiver waits for, or with <paramref name="all"/> every stream that it has a position in.
+    /// </summary>
+    internal IEnumerable<StreamId> StreamsToCheck(bool all) => all ? _streams.Ids : _buffer.Watched.Select(stream => stream.Id);
+
+    /// <summary>For the simulator's checkers: the streams whose next batch waits for nothing any more.</summary>
+    internal int DeliverableStreams => _isStopped ? 0
+        : _streams.All.Count(stream => stream.Head is { Batch: not null } head && stream.IsLinkDelivered && stream.IsHeldByEnough(head));
+
+    internal bool IsListedBy(WitnessIndex witness, StreamId stream) => ListedTipOf(witness, stream) is not null;
+
+    internal Sequence? ListedTipOf(WitnessIndex witness, StreamId stream) => _watchedTips.TipOf(witness, stream);
+
+    /// <summary>Tells whether a statement or a link has shown that a stream is above the purge.</summary>
+    internal bool IsNamed(StreamId stream) => _streams.Find(stream)?.Counter is not null;
+
+    /// <summary>
+    /// A correct witness has purged the topic up to a counter. Returns the streams that are known to be gone thereby.
+    /// </summary>
+    internal StreamId[] OnPurged(ulong counter, ReceiverEffects effects)
+    {
+        _streams.PurgedUpTo = counter;
+        StreamId[] gone = [.. _streams.All.Where(stream => stream.Counter <= counter).Select(stream => stream.Id)];
+        OnGone(gone, effects);
+        return gone;
+    }
+
+    /// <summary>Forgets purged streams, and delivers what has waited for them.</summary>
+    internal void OnGone(IEnumerable<StreamId> ids, ReceiverEffects effects)
+    {
+        List<ReceivedStream> gone = _streams.Remove([.. ids]);
+        _withFloors.RemoveAll(stream => _streams.Find(stream.Id) is null);
+        _buffer.Drop(gone);
+#if PLANTED
+        gone = Crypto.Planted.Is("reader-stuck-after-purge") ? [] : gone;
+#endif
+        foreach (ReceivedStream follower in gone.SelectMany(stream => stream.TakeReleasedFollowers()))
+        {
+            if (!_isStopped && _streams.Find(follower.Id) == follower)
+            {
+                _buffer.Deliver(follower, effects);
+            }
+        }
+    }
+
+    /// <summary>B6: a reader may know only a stream's id, and its tips then show whether it is closed.</summary>
+    internal void OnToldEpoch(WitnessIndex from, QuorumCertificate tip)
+    {
+        if (_committee.IsBeforeRestore(tip.Epoch) && _streams.Find(tip.Batch.Stream) is { } stream)
+        {
+            stream.ClosedAt = stream.ClosedAt.With(from);
+        }
+    }
+
+    /// <summary>B6: the rest of a stream is lost, so the reader skips what it waits for there.</summary>
+    internal void OnLost(StreamId id, ReceiverEffects effects)
+    {
+        if (!_isStopped && _streams.Find(id) is { Awaited: { } last } stream)
+        {
+            _buffer.Skip(stream, last.Following, isLost: true, effects);
+        }
+    }
+
+    /// <summary>A closed stream does not grow, so a list still counts when its witness is no longer watched.</summary>
+    private void FindLost(WitnessIndex listed, ReceiverEffects effects)
+    {
+        if (_committee.Restores is [])
+        {
+            return;
+        }
+
+        foreach (ReceivedStream stream in _buffer.Watched.Where(stream => stream.Awaited is not null).ToList())
+        {
+            bool hasMore = ListedTipOf(listed, stream.Id) >= stream.Next;
+            stream.EndedAt = hasMore ? stream.EndedAt.Without(listed) : stream.EndedAt.With(listed);
+            if (stream.IsClosed && stream.EndedAt.Count >= _committee.Size.Responsive)
+            {
+                OnLost(stream.Id, effects);
+            }
         }
     }
 
@@ -466,10 +511,7 @@ public sealed partial class ReceiverRole
             return;
         }
 
-        buffered.Batch = new VerifiedBatch(buffered.Statement, default, null) { IsWithheld = true };
-        stream.OnServed(_now);
-        _bufferedBatches++;
-        Deliver(stream, effects);
+        _buffer.Add(stream, buffered, new VerifiedBatch(buffered.Statement, default, null) { IsWithheld = true }, 0, effects);
     }
 
     private static bool IsBelowLast(ReceivedStream stream, Sequence sequence) => !stream.Next.IsFirst && sequence < stream.Next.Preceding;
@@ -503,8 +545,7 @@ public sealed partial class ReceiverRole
             return ReceiverIgnored.AlreadyKnown;
         }
 
-        long overhead = (_bufferedBatches + 1) * _options.BatchOverheadBytes;
-        if (sequence != received.Next && _bufferedBytes + length + overhead > _options.BufferedBytesMax)
+        if (sequence != received.Next && !_buffer.HasRoomFor(length))
         {
             received.Starved ??= WantedReason.Dropped;
             return ReceiverIgnored.NoRoom;
@@ -513,71 +554,7 @@ public sealed partial class ReceiverRole
         return null;
     }
 
-    /// <summary>R2: notes what the first batch of a linked incarnation has to wait for.</summary>
-    private void Link(ReceivedStream stream, CertifiedRange range)
-    {
-        if (stream.LinkTarget is null && _streams.LinkTargetOf(range) is { } target)
-        {
-            ReceivedStream before = _streams.For(target.Stream);
-            before.Counter = range.Statements[0].Statement.Ancestor.Incarnation.Counter;
-            before.AddFollower(stream, target.Sequence);
-            Watch(before);
-        }
-    }
-
-    /// <summary>Delivers what became deliverable in a stream, and in those that waited for it (R2).</summary>
-    private void Deliver(ReceivedStream first, ReceiverEffects effects)
-    {
-        // No recursion: incarnations may be linked in a chain of any length.
-        Queue<ReceivedStream> ready = new([first]);
-        while (ready.TryDequeue(out ReceivedStream? stream))
-        {
-            while (stream.Head is { Batch: { } batch } head && stream.IsLinkDelivered && stream.IsHeldByEnough(head))
-            {
-                stream.Take();
-                stream.OnProgress(_now);
-                _bufferedBytes -= batch.Body.Length;
-                _bufferedBatches--;
-                effects.Deliveries.Add(new ReceivedBatch(batch, head.Range));
-            }
-
-            foreach (ReceivedStream follower in stream.TakeReleasedFollowers())
-            {
-                ready.Enqueue(follower);
-            }
-
-            if (stream.Starved is { } reason && stream.Head is not { Batch: not null })
-            {
-                stream.Want(reason, effects);
-            }
-
-            if (stream.IsGated || stream.IsBehind)
-            {
-                Watch(stream);
-            }
-        }
-    }
-
-    private void Skip(ReceivedStream stream, Sequence floor, bool isLost, ReceiverEffects effects)
-    {
-        effects.Skipped.Add(new Skipped(stream.Id, stream.Next, floor) { IsLost = isLost });
-        (long bytes, int batches) = stream.SkipTo(floor);
-        _bufferedBytes -= bytes;
-        _bufferedBatches -= batches;
-        Deliver(stream, effects);
-    }
-
-    private void ForgetTips(WitnessIndex witness) => _cut.ForEach(stream => stream.Floors!.ForgetTip(witness));
-
-    private void Watch(ReceivedStream stream)
-    {
-        if (!stream.IsWatched)
-        {
-            stream.IsWatched = true;
-            stream.OnWatched(_now);
-            _watched.Add(stream);
-        }
-    }
+    private void ForgetTips(WitnessIndex witness) => _withFloors.ForEach(stream => stream.Floors!.ForgetTip(witness));
 
     private void StopAt(Fork fork, ReceiverEffects effects)
     {
