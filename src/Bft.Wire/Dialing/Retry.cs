@@ -17,11 +17,15 @@ internal sealed class Retry(Backoff backoff, TimeProvider time)
         {
             MaxRetryAttempts = backoff.RetriesMax,
             DelayGenerator = attempt => ValueTask.FromResult<TimeSpan?>(backoff.DelayAfter(attempt.AttemptNumber)),
-            ShouldHandle = attempt => ValueTask.FromResult(
-                attempt.Outcome.Exception is { } failure && When(failure) && !attempt.Context.CancellationToken.IsCancellationRequested),
+            ShouldHandle = attempt => ValueTask.FromResult(attempt.Outcome.Exception is { } failure && When(failure)),
             OnRetry = attempt =>
             {
-                OnFailed?.Invoke(attempt.Outcome.Exception!);
+                // After a cancellation, the delay throws and nothing is repeated.
+                if (!attempt.Context.CancellationToken.IsCancellationRequested)
+                {
+                    OnFailed?.Invoke(attempt.Outcome.Exception!);
+                }
+
                 return ValueTask.CompletedTask;
             },
         })

@@ -47,6 +47,22 @@ public sealed class RetryTests
     }
 
     [Fact]
+    public async Task A_try_that_fails_after_the_cancellation_counts_as_cancelled_and_is_not_reported()
+    {
+        using CancellationTokenSource stop = new();
+        TaskCompletionSource call = new();
+        List<Exception> reported = [];
+        Retry retry = new(Backoff.Dialing, _time) { When = error => error is IOException, OnFailed = reported.Add };
+        Task failing = retry.RunAsync(_ => call.Task, stop.Token);
+
+        await stop.CancelAsync();
+        call.SetException(new IOException());
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => failing);
+        Assert.Empty(reported);
+    }
+
+    [Fact]
     public void The_longest_delay_still_varies()
     {
         double[] delays = [.. Enumerable.Range(100, 50).Select(retries => Backoff.Dialing.DelayAfter(retries).TotalMilliseconds)];
