@@ -8,11 +8,14 @@ namespace Bft.Protocol.Witnessing;
 /// <summary>One witness's part in one stream: what it acks, holds, adopts and stores. Rules W1 to W5 and W7.</summary>
 internal sealed class StreamWitness : IOfStream
 {
+    private const long Never = long.MinValue;
+
     private readonly SlotWindow _window;
     private readonly IWholeWitness _witness;
     private Digest _storedDigest; // of the stored tip
     private GivenUp? _givenUp; // null in most streams
     private SetAsideRecord? _setAside; // null in almost all streams
+    private long _lastAckedAt = Never; // A nullable would cost each stream 8 bytes more.
     private bool _hasOldAcks;
 
     public StreamWitness(StreamId id, IWholeWitness witness)
@@ -78,7 +81,11 @@ internal sealed class StreamWitness : IOfStream
     public IncarnationList? ListedIn { get; set; }
 
     /// <summary>W11: when it was acked in last, by the list's clock; null when it never was since it is listed.</summary>
-    public long? LastAckedAt { get; set; }
+    public long? LastAckedAt
+    {
+        get => _lastAckedAt == Never ? null : _lastAckedAt;
+        set => _lastAckedAt = value ?? Never;
+    }
 
     /// <summary>W11: I acked something here that is not known certified.</summary>
     public bool HasUncertifiedAck => _window.LastAck is { } last && last.Batch.Sequence >= _window.RecordedEnd;
