@@ -84,10 +84,15 @@ public sealed class PatternTests(RunningCluster running)
     {
         await _cluster.OkAsync("publish", "daemon", "job");
 
-        // The background process ends when the worker does.
-        BftResult worked = await _cluster.OkAsync(
-            "consume", "daemon", "--json", "-n", "1", "-t", "60", "--exec", "(while echo waiting; do sleep 0.5; done) 2>/dev/null &");
+        // The background process ends when the worker's process does, so no other test may reuse that.
+        using BftProcess worker = BftProcess.Start(BftProcess.StartInfo(
+        [
+            "consume", "daemon", "--json", "-n", "1", "-t", "60", "--cluster", _cluster.Yaml,
+            "--exec", "(while echo waiting; do sleep 0.5; done) 2>/dev/null &",
+        ]));
+        BftResult worked = await worker.EndAsync();
 
+        Assert.Equal(0, worked.ExitCode);
         Assert.Equal("acked", Assert.Single(worked.Events).GetProperty("event").GetString());
     }
 
