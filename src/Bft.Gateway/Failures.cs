@@ -8,7 +8,7 @@ internal static class Failures
     /// <summary>Tells whether a later try may succeed.</summary>
     public static bool IsTransient(this Exception error) => error is BftException or IOException or TimeoutException;
 
-    /// <summary>Tells whether a token has ended a call. A retry that is cancelled passes on the failure of its last try.</summary>
+    /// <summary>Tells whether a token has ended a call. A call that is cut off may also fail as in an outage.</summary>
     public static bool IsEndBy(this Exception error, CancellationToken cancellationToken) =>
         cancellationToken.IsCancellationRequested && (error is OperationCanceledException || error.IsTransient());
 }

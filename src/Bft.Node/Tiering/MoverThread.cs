@@ -69,7 +69,7 @@ internal sealed class MoverThread(SegmentTier tier, SegmentMover mover, ILogger 
                 }
             }
         }
-        catch (Exception failure) when (stopping.IsCancellationRequested && (IsPassing(failure) || failure is OperationCanceledException))
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
             // The stop has ended a request, or the pause after a failure.
         }
