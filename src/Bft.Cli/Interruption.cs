@@ -38,7 +38,7 @@ internal sealed class Interruption : IDisposable
     private void On(PosixSignalContext context, int signal)
     {
         // Signals come by the clock of the operating system.
-        long now = (long)TimeProvider.System.GetElapsedTime(0).TotalMilliseconds;
+        long now = TimeProvider.System.MonotonicMs;
         Interlocked.CompareExchange(ref _firstAtMs, now, 0);
         context.Cancel = Math.Abs(now - Volatile.Read(ref _firstAtMs)) < RepeatWindow.TotalMilliseconds;
         if (Interlocked.CompareExchange(ref _code, 128 + signal, 0) == 0)

@@ -1,5 +1,6 @@
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
 using Bft.Protocol.Ordering;
 using Bft.Protocol.Receiving;
 
@@ -144,6 +145,9 @@ public sealed record SubscriptionOptions
 
     /// <summary>The start is not what this client has read, so a position beyond a stream's end shows no loss.</summary>
     internal bool HasForeignStart { get; init; }
+
+    /// <summary>Returns a copy of the position at which a reader begins. A saved cursor wins over <see cref="StartAt"/>.</summary>
+    internal Cursor CopyStart(Topic topic, CursorStore? cursor) => cursor?.Cursor.Copy() ?? StartAt?.Copy() ?? new Cursor(topic);
 
     internal SubjectFilter? ToFilter() => Subjects is null ? null : new SubjectFilter(Subjects);
 }

@@ -116,7 +116,7 @@ internal sealed class ContentLoader(
         catch (SubscriptionRefusedException)
         {
             // The job still lacks its content, so another task tries again.
-            await Task.Delay(RetryDelay, bus.Client.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await bus.Client.Time.PauseAsync(RetryDelay, cancellationToken);
         }
         catch (IOException full) when (DiskException.IsNoRoom(full))
         {

@@ -32,7 +32,7 @@ internal sealed class ClockHost(FileDisk disk, TimeProvider time) : IClockHost
         ? string.Concat((id + string.Concat(Read("/proc/self/timens_offsets"))).Where(letter => !char.IsWhiteSpace(letter)))
         : Guid.NewGuid().ToString();
 
-    public long MonotonicMs => (long)time.GetElapsedTime(0).TotalMilliseconds;
+    public long MonotonicMs => time.MonotonicMs;
 
     public long UnixMs => time.WallMs;
 

@@ -91,7 +91,7 @@ internal sealed class PeerLinks : IDisposable
             StartLinks();
         }
 
-        await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await TimeProvider.System.PauseAsync(Timeout.InfiniteTimeSpan, cancellationToken);
         Task[] running;
         lock (_lock)
         {

@@ -293,7 +293,7 @@ internal sealed class DirectoryFollower
     {
         while (TakeDue(out (Announcer Witness, Digest Shown)[] due, out TaskCompletionSource? waiting))
         {
-            await Task.Delay(_isBehind ? BehindPause : TimeSpan.Zero, _client.Time, _disposed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _client.Time.PauseAsync(_isBehind ? BehindPause : TimeSpan.Zero, _disposed);
             Digest before = _client.Cluster.Directory.Digest;
             Task reading = due.Length == 0 ? Task.CompletedTask : RefreshAsync(_disposed);
             await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -21,7 +21,7 @@ internal sealed class WitnessSource : IDeliverySource, IDeliveryOutputs
 
     public WitnessSource(CommitteeView view, CommitteeTracker? committees, ReadPlan plan, CursorStore? cursor, Action<ClientNotice> notify)
     {
-        Start = cursor?.Cursor.Copy() ?? plan.Options.StartAt?.Copy() ?? new Cursor(plan.Topic);
+        Start = plan.Options.CopyStart(plan.Topic, cursor);
         End = plan.Options.Until;
         _hasForeignStart = plan.Options.HasForeignStart;
         UnconfirmedTips = plan.FoundEnd?.Unconfirmed ?? [];

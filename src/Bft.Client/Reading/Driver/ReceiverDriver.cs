@@ -22,7 +22,7 @@ internal sealed class ReceiverDriver : ReaderDriver, IReceiverOwner
     public ReceiverDriver(ReaderSetup setup, CursorStore? cursor, IDeliveryOutputs deliveries, ulong knownPurge = 0)
         : base(setup, new ByteCredit(setup.Options.QueueBytesMax), watchesAll: setup.Options.RequireQuorum)
     {
-        Cursor start = cursor?.Cursor.Copy() ?? setup.Options.StartAt?.Copy() ?? new Cursor(setup.Topic);
+        Cursor start = setup.Options.CopyStart(setup.Topic, cursor);
         _cursor = cursor;
         _deliveries = deliveries;
         _guard = new PositionGuard(setup.Topic, setup.Options, cursor);
