@@ -46,7 +46,8 @@ internal static class Forgeries
 
         // The stranger's own copy of cluster.yaml lets it publish; the witnesses have theirs.
         string liar = demo.File.Clients.Single(client => client.Name == DemoCluster.Liar).Key.ToString();
-        ClusterFile wishful = ClusterFile.Parse(demo.File.ToYaml().Replace(liar, unknown.PublicKey.ToString(), StringComparison.Ordinal), "the stranger's cluster.yaml");
+        string yaml = demo.File.ToYaml().Replace(liar, unknown.PublicKey.ToString(), StringComparison.Ordinal);
+        ClusterFile wishful = ClusterFile.Parse(yaml, "the stranger's cluster.yaml");
         await using Publisher publisher = await demo.ConnectAs(keyFile, cluster: wishful)
             .OpenPublisherAsync(topic, new PublisherOptions { DisposeTimeout = TimeSpan.Zero, AllowLossOnDispose = true }, cancellationToken);
         try

@@ -163,7 +163,10 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers, D
         {
             if (answer.Status is not { } status)
             {
-                table.AddRow(Text(answer.Witness.Value.ToString(CultureInfo.InvariantCulture)), Shortened(AddressOf(answer), longest), new Markup(answer.IsRefusal ? "[red]refused[/]" : "[red]no answer[/]"));
+                table.AddRow(
+                    Text(answer.Witness.Value.ToString(CultureInfo.InvariantCulture)),
+                    Shortened(AddressOf(answer), longest),
+                    new Markup(answer.IsRefusal ? "[red]refused[/]" : "[red]no answer[/]"));
                 continue;
             }
 

@@ -170,7 +170,8 @@ internal static class OrderCommand
         TextTable table = new("ORDERER", "CUTS", "LAST RECORD");
         foreach (OrdererInfo orderer in status.Orderers)
         {
-            table.Add(cluster.LabelOf(orderer.Key), Amounts.Number(orderer.Height), orderer.LastRecord is { } time ? $"{Amounts.Age(time, session.Now)} ago" : "none");
+            string lastRecord = orderer.LastRecord is { } time ? $"{Amounts.Age(time, session.Now)} ago" : "none";
+            table.Add(cluster.LabelOf(orderer.Key), Amounts.Number(orderer.Height), lastRecord);
         }
 
         table.Show(session, "");

@@ -48,7 +48,8 @@ internal static class EvidenceCommand
             .GroupBy(one => (one.Piece.Offender, one.Piece.Slot)))
         {
             pieces++;
-            EvidenceReport.Of(copies.First().Piece, connection.Cluster).Show(session, "evidence", [.. copies.Select(one => one.Witness)], folder?.Save(copies.First().Piece));
+            EvidenceReport.Of(copies.First().Piece, connection.Cluster)
+                .Show(session, "evidence", [.. copies.Select(one => one.Witness)], folder?.Save(copies.First().Piece));
         }
 
         foreach (WitnessEvidence answer in answers.Where(answer => answer.Problem is not null))

@@ -307,7 +307,8 @@ internal sealed class PublisherLoop : IPublisherOutputs
     {
         if (slot != _sent)
         {
-            (_sent, _sentAt) = (slot, _time.GetTimestamp());
+            _sent = slot;
+            _sentAt = _time.GetTimestamp();
         }
 
         BatchFrame frame = _handOver.IsDeferring ? batch with { DefersCertificate = true } : batch;

@@ -154,7 +154,8 @@ internal sealed class OrderEdits(DirectoryEdit edit, EditDraft draft)
     /// <remarks>An orderer that lacks room prefers the low serials, so a new order's lies above those of the owner's others.</remarks>
     private long FirstSerial()
     {
-        IEnumerable<TopicOrder> own = draft.Cluster.Directory.Orders.Where(order => draft.Cluster.Directory.OwnerOf(order.Genesis.Topic)?.Name == draft.Organisation.Name);
+        IEnumerable<TopicOrder> own = draft.Cluster.Directory.Orders
+            .Where(order => draft.Cluster.Directory.OwnerOf(order.Genesis.Topic)?.Name == draft.Organisation.Name);
         return Math.Min(own.Select(order => order.Genesis.Charter.Serial).DefaultIfEmpty().Max(), SerialLeadMax) + 1;
     }
 

@@ -143,7 +143,8 @@ internal sealed class DirectoryFollower
     public async Task<bool> RefreshOwnAsync(CancellationToken cancellationToken, bool hasPublished = false)
     {
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed);
-        using CancellationTokenSource limit = _client.Time.StartTimeout(_client.Cluster.Directory.Organisations.Count > 1 ? OthersWaitMax : Timeout.InfiniteTimeSpan, either.Token);
+        TimeSpan timeout = _client.Cluster.Directory.Organisations.Count > 1 ? OthersWaitMax : Timeout.InfiniteTimeSpan;
+        using CancellationTokenSource limit = _client.Time.StartTimeout(timeout, either.Token);
         try
         {
             if (!_isBehind && OthersWaitMax > TimeSpan.Zero)

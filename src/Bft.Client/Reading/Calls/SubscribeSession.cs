@@ -9,7 +9,9 @@ using Grpc.Core;
 namespace Bft.Client;
 
 /// <summary>One call to one witness: dials, reads, verifies what is read, and tells the loop.</summary>
-internal sealed class SubscribeSession(WitnessConnection connection, SessionOpener session, ReaderLoop loop, StartFrame start, SubscriptionChannel channel, CancellationToken ending)
+internal sealed class SubscribeSession(
+    WitnessConnection connection, SessionOpener session, ReaderLoop loop, StartFrame start,
+    SubscriptionChannel channel, CancellationToken ending)
 {
     /// <summary>Dial permit, connection, session and start each have a <see cref="WitnessConnection.ConnectTimeout"/> at most, or all of them these together: nobody else serves meanwhile.</summary>
     private const int OpeningTimeouts = 3;

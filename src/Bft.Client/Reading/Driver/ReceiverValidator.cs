@@ -17,7 +17,8 @@ namespace Bft.Client;
 /// <param name="Fault">What no correct witness sends; null when there is no such thing.</param>
 /// <param name="Cost">What is held against the witness (<see cref="Allowance"/>): what is served is asked for, as <see cref="ByteCredit"/> says; tips and heartbeats by the thousand are not, nor the same twice.</param>
 internal readonly record struct ReceivedFrame(
-    WitnessIndex From, SubscriptionChannel Channel, ISubscribeReply Frame, CertifiedRange? Range = null, QuorumCertificate? Tip = null, VerifiedCertificate? Proof = null, string? Fault = null, long Cost = 0)
+    WitnessIndex From, SubscriptionChannel Channel, ISubscribeReply Frame, CertifiedRange? Range = null,
+    QuorumCertificate? Tip = null, VerifiedCertificate? Proof = null, string? Fault = null, long Cost = 0)
 {
     /// <summary>Gives back the memory of a frame that nobody will handle. It may be called on any thread.</summary>
     public void Drop(ByteCredit credit)

@@ -77,7 +77,10 @@ internal sealed class EndSearch(long turnMs)
     /// <param name="shown">The verified tips, and whether each is of the present epoch.</param>
     public void Begin(Cursor agreed, IEnumerable<(WitnessIndex From, Slot Tip, bool IsOfEpoch)> shown)
     {
-        (_hadTurn, Server, _handOverLeftMs, _stuckForMs) = (WitnessSet.Empty, null, HandOverMs, 0);
+        _hadTurn = WitnessSet.Empty;
+        Server = null;
+        _handOverLeftMs = HandOverMs;
+        _stuckForMs = 0;
         _end ??= new Cursor(agreed.Topic);
         foreach ((StreamId stream, CursorPosition position) in agreed.Positions)
         {
@@ -156,7 +159,9 @@ internal sealed class EndSearch(long turnMs)
 
         if (Array.FindIndex(servers, witness => !_hadTurn.Contains(witness)) is >= 0 and int next)
         {
-            (Server, _hadTurn, _turnLeftMs) = (servers[next], _hadTurn.With(servers[next]), turnMs);
+            Server = servers[next];
+            _hadTurn = _hadTurn.With(servers[next]);
+            _turnLeftMs = turnMs;
         }
         else
         {
