@@ -182,8 +182,7 @@ public sealed class BftClient : IBftClient
 
     /// <summary>Returns a full page of the topics that got a message within a time.</summary>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public Task<TopicPage> GetRecentTopicsAsync(string prefix, string? after, TimeSpan within, CancellationToken cancellationToken)
+    internal Task<TopicPage> GetRecentTopicsAsync(string prefix, string? after, TimeSpan within, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(within, TimeSpan.Zero);
         QueryFrame query = PageQuery(prefix, after, TopicsPerPageMax) with { SinceMs = (long)within.TotalMilliseconds };

@@ -1,8 +1,7 @@
 namespace Bft.Crypto;
 
 /// <summary>The same scheme; counts what was verified. One for each party whose bytes are verified, used by one task at a time.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class CountedSignatures(ISignatureScheme scheme) : ISignatureScheme
+internal sealed class CountedSignatures(ISignatureScheme scheme) : ISignatureScheme
 {
     /// <summary>Signatures verified since it was last taken.</summary>
     public int Count { get; private set; }

@@ -2,7 +2,6 @@ namespace Bft.Crypto;
 
 /// <summary>Verifies signatures. Every role uses the same one, so that no two correct parties judge a signature differently.</summary>
 /// <remarks>Implementations are pure and may be called from any number of threads. None takes <c>default(PublicKey)</c> or <c>default(Signature)</c>.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public interface ISignatureScheme
 {
     /// <summary>Whether <paramref name="key"/> signed <paramref name="statement"/>. Total: any bytes give an answer, none an exception.</summary>

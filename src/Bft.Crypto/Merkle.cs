@@ -8,8 +8,7 @@ namespace Bft.Crypto;
 /// Leaves and inner nodes are hashed under distinct prefixes, so that no inner node passes for a leaf.
 /// A root says nothing about how many leaves it has: sign the count together with it.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Merkle
+internal static class Merkle
 {
     /// <summary>The longest path, in digests: that of a tree of 2³² − 1 leaves.</summary>
     public const int DepthMax = 32;

@@ -1,8 +1,7 @@
 namespace Bft.Crypto;
 
 /// <summary>A Merkle tree that is kept, to hand out inclusion paths. Hashing as in <see cref="Merkle"/>; immutable.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MerkleTree
+internal sealed class MerkleTree
 {
     // Level 0 holds the leaf hashes, the last level the root alone.
     private readonly Digest[][] _levels;

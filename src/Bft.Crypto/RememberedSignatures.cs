@@ -9,8 +9,7 @@ namespace Bft.Crypto;
 /// </remarks>
 /// <param name="scheme">Verifies.</param>
 /// <param name="capacity">Places, of some 60 bytes each when taken.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class RememberedSignatures(ISignatureScheme scheme, int capacity) : ISignatureScheme
+internal sealed class RememberedSignatures(ISignatureScheme scheme, int capacity) : ISignatureScheme
 {
     private const int CapacityOfProcess = 4096;
 

@@ -3,8 +3,7 @@ using System.Security.Cryptography;
 namespace Bft.Crypto;
 
 /// <summary>SHA-256 (FIPS 180-4) over one input or the concatenation of a few. No call allocates, save the first on each thread.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Sha256
+internal static class Sha256
 {
     private const int ShortBytes = 256; // tree nodes and ack leaves
 

@@ -1,8 +1,7 @@
 namespace Bft.Crypto;
 
 /// <summary>How many Ed25519 signatures this process has made and verified, for those who measure. Nothing is decided by them.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class SignatureCounts
+internal static class SignatureCounts
 {
 #pragma warning disable RS0030 // Threads share these numbers, and nobody waits for another or does anything else for them.
     private static long _made;

@@ -58,8 +58,7 @@ public sealed record ClusterLimits
 }
 
 /// <summary>Limits of the formats, the same for every cluster.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FormatLimits
+internal static class FormatLimits
 {
     /// <summary>Chunks are cut greedily at message boundaries at this size; a larger message has its own chunk. Unit: bytes.</summary>
     public const int ChunkBytesTarget = 16 * 1024;
@@ -87,8 +86,7 @@ public static class FormatLimits
 }
 
 /// <summary>A node's own limits: they bound its memory and never decide what is true, so witnesses may differ in them.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record NodeLimits
+internal sealed record NodeLimits
 {
     public static NodeLimits Default { get; } = new();
 

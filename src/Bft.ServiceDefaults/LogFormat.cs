@@ -2,8 +2,7 @@
 namespace Bft.Node;
 
 /// <summary>How a witness or a gateway writes the lines of its log.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum LogFormat
+internal enum LogFormat
 {
     /// <summary>A sentence per event, for programs such as systemd's journal that add the time themselves.</summary>
     Text,

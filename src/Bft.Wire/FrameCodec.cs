@@ -10,8 +10,7 @@ namespace Bft.Wire;
 /// Decoding is total: any bytes give a frame, at worst <see cref="MalformedFrame"/> or <see cref="EmptyFrame"/>, and allocate at most four times their length and 16 KiB.
 /// A message with two frames is malformed. All messages share the numbers of their fields, so that one codec serves all.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FrameCodec
+internal static class FrameCodec
 {
     /// <summary>Largest message that is looked at: the largest body that any cluster allows, and 64 KiB. Unit: bytes.</summary>
     public const int MessageBytesMax = (16 * 1024 * 1024) + (64 * 1024);

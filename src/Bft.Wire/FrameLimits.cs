@@ -5,8 +5,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Wire;
 
 /// <summary>Limits of the frames, the same for every cluster. A frame beyond one is malformed. They bound what a reader allocates.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FrameLimits
+internal static class FrameLimits
 {
     private const int KiB = 1024;
 

@@ -4,8 +4,7 @@ using Bft.Wire.Frames;
 namespace Bft.Wire;
 
 /// <summary>Memory from the shared pool: a body is too large for a new array each time. Given back once, by whoever owns it last.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PooledBuffer : IMemoryOwner<byte>
+internal sealed class PooledBuffer : IMemoryOwner<byte>
 {
     private readonly int _length;
     private byte[]? _array;

@@ -1,5 +1,6 @@
 using System.Buffers;
 using BenchmarkDotNet.Attributes;
+using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Tests.Support;
 using Bft.Protocol.Verification;
@@ -43,14 +44,14 @@ public class BatchBenchmarks
     public void Cleanup() => _cluster.Dispose();
 
     [Benchmark(Description = "collect into a body, and hash it")]
-    public BodyDescription Build()
+    public Digest Build()
     {
         for (int i = 0; i < Messages; i++)
         {
             _builder.TryAdd(_message);
         }
 
-        return _builder.Build(_body);
+        return _builder.Build(_body).Root;
     }
 
     [Benchmark(Description = "encode the batch's frame")]

@@ -48,7 +48,7 @@ public class LayoutTests
     [InlineData(AncestorKind.None)]
     [InlineData(AncestorKind.Previous)]
     [InlineData(AncestorKind.Link)]
-    public void Batch_statement(AncestorKind kind)
+    internal void Batch_statement(AncestorKind kind)
     {
         ulong sequence = kind == AncestorKind.Previous ? 8UL : 0UL;
         (Ancestor ancestor, byte[] ancestorBytes) = kind switch

@@ -20,7 +20,7 @@ public sealed class PowerCutException() : Exception("The power went.");
 
 /// <summary>A directory in memory with a page cache in front: what is written reads back, and is gone in a crash unless it was flushed.</summary>
 /// <remarks>One seed, one outcome. Names and contents become durable apart, as POSIX has it.</remarks>
-public sealed class SimulatedDisk : IDisk
+internal sealed class SimulatedDisk : IDisk
 {
     public const int SectorBytes = 512;
     private const int NoSpace = 28;

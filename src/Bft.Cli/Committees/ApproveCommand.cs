@@ -93,7 +93,7 @@ internal static class ApproveCommand
         CommandException.ThrowIf(
             Console.IsInputRedirected || session.IsJson,
             "the proposal passed all checks, but nothing was approved. Pass --yes to approve it.");
-        bool isApproved = await Question.AskAsync(
+        bool isApproved = await Prompt.AskAsync(
             session, $"Approve this change as witness {own}? Once a quorum has approved, it may be too late to cancel.");
         CommandException.ThrowIf(!isApproved, "nothing was approved.");
     }

@@ -101,7 +101,7 @@ internal static class RestoreCommand
         }
 
         CommandException.ThrowIf(Console.IsInputRedirected || session.IsJson, "nothing was signed. Pass --yes to sign the declaration.");
-        CommandException.ThrowIf(!await Question.AskAsync(session, "Sign it? A signature cannot be withdrawn."), "nothing was signed.");
+        CommandException.ThrowIf(!await Prompt.AskAsync(session, "Sign it? A signature cannot be withdrawn."), "nothing was signed.");
     }
 
     private static void Report(Session session, RestoreDeclaration declaration, string path, string? chain, bool isNews)

@@ -71,13 +71,13 @@ internal static class DirectoryRun
             }
 
             CommandException.ThrowIf(
-                edit.Orders.RetiresOrderer && !session.Get(Yes) && !await Question.AskForAsync(session, "Type 'retire' to go on:", "retire"),
+                edit.Orders.RetiresOrderer && !session.Get(Yes) && !await Prompt.AskForAsync(session, "Type 'retire' to go on:", "retire"),
                 "that was not confirmed, so nothing was changed. Scripts pass --yes.");
             if (edit.Confirmed is not null && edit.Organisation.Admins.Count > 1 && !session.Get(Yes))
             {
                 Session.Warn("This repeats only what this admin had seen. The others check theirs with `bft directory lost`.");
                 CommandException.ThrowIf(
-                    !await Question.AskForAsync(session, "Type 'confirm' to go on:", "confirm"),
+                    !await Prompt.AskForAsync(session, "Type 'confirm' to go on:", "confirm"),
                     "that was not confirmed, so nothing was changed. Scripts pass --yes.");
             }
 
@@ -170,7 +170,7 @@ internal static class DirectoryRun
             .. letters,
         ]));
         CommandException.ThrowIf(
-            !await Question.AskForAsync(session, $"Type '{word}' to go on:", word),
+            !await Prompt.AskForAsync(session, $"Type '{word}' to go on:", word),
             "that was not confirmed, so nothing was changed. Scripts pass --yes.");
     }
 

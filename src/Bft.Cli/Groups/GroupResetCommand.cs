@@ -61,7 +61,7 @@ internal static class GroupResetCommand
         if (!session.Get(DryRun))
         {
             bool isWanted = session.Get(Yes) || Console.IsInputRedirected || session.IsJson
-                || await Question.AskAsync(session, $"Reset the group '{group.Admin.Group}' in topic '{topic}'? This cannot be undone.");
+                || await Prompt.AskAsync(session, $"Reset the group '{group.Admin.Group}' in topic '{topic}'? This cannot be undone.");
             CommandException.ThrowIf(!isWanted, "nothing was reset.");
             await group.ChangeAsync(async stop =>
             {

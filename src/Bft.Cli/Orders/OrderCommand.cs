@@ -241,7 +241,7 @@ internal static class OrderCommand
         }
 
         CommandException.ThrowIf(
-            !session.Get(Yes) && !await Question.AskAsync(session, $"'{topic}' is ordered by {present}. Hand it over to {next}?"),
+            !session.Get(Yes) && !await Prompt.AskAsync(session, $"'{topic}' is ordered by {present}. Hand it over to {next}?"),
             "nothing was approved. Answer yes, or pass --yes.");
         await DirectoryRun.ReadAsync(session, connection, async stop =>
         {

@@ -64,7 +64,7 @@ internal static class PurgeCommand
         {
             CommandException.ThrowIf(Console.IsInputRedirected || session.IsJson, $"nothing was {outcome}. Pass --yes to go ahead.");
             CommandException.ThrowIf(
-                !await Question.AskAsync(session, $"{question} the queue '{queue}' of the virtual host '{vhost}'?"),
+                !await Prompt.AskAsync(session, $"{question} the queue '{queue}' of the virtual host '{vhost}'?"),
                 $"nothing was {outcome}.");
         }
 

@@ -24,7 +24,7 @@ public sealed class OrdererInUseException : BftException
 }
 
 /// <summary>What an orderer knows of one topic.</summary>
-public sealed class OrdererFigures
+internal sealed class OrdererFigures
 {
     internal OrdererFigures()
     {
@@ -56,7 +56,7 @@ public sealed class OrdererFigures
 /// It reports through the client's notices, as <see cref="OrdererNotice"/>.
 /// </remarks>
 /// <param name="client">The client with the orderer's key.</param>
-public sealed class OrdererService(BftClient client)
+internal sealed class OrdererService(BftClient client)
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 

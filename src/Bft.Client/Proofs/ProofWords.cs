@@ -4,8 +4,7 @@ using Bft.Protocol.Model;
 namespace Bft.Client;
 
 /// <summary>How a verdict writes names and times. The TypeScript package writes them alike.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class ProofWords
+internal static class ProofWords
 {
     /// <summary>Quotes a topic's name. One that is not plain ASCII can look like another, so it is also spelled out.</summary>
     public static string Name(Topic topic) => Name(topic.Name);

@@ -70,13 +70,17 @@ public sealed class PublishRefusedException(RefusalReason reason, Topic topic, s
 /// The journal was lost or restored from a backup, or somebody else has the key. The publisher signs nothing more.
 /// Opening it again begins a new stream. A copied key must be replaced.
 /// </remarks>
-public sealed class JournalLostException(Topic topic, JournalLost proof) : PublishException(
-    $"Topic '{topic}': a witness proved that slot {proof.Slot} holds a batch that is not in this publisher's journal. "
-    + "The journal was lost or restored from a backup, or somebody else uses this key. If no backup was restored here, "
-    + "replace the key. Then open the publisher again.")
+public sealed class JournalLostException : PublishException
 {
+    internal JournalLostException(Topic topic, JournalLost proof)
+        : base(
+            $"Topic '{topic}': a witness proved that slot {proof.Slot} holds a batch that is not in this publisher's journal. "
+            + "The journal was lost or restored from a backup, or somebody else uses this key. If no backup was restored here, "
+            + "replace the key. Then open the publisher again.") =>
+        Proof = proof;
+
     /// <summary>The signed batch that the witness showed.</summary>
-    public JournalLost Proof { get; } = proof;
+    internal JournalLost Proof { get; }
 }
 
 /// <summary>The publisher cannot write its journal, so it signs nothing more. The inner exception is the cause.</summary>

@@ -32,20 +32,27 @@ public sealed class SubscriptionRefusedException(Topic topic, string what) : Sub
 }
 
 /// <summary>Two batches are certified for one slot, so more than f witnesses are faulty. Delivery has stopped.</summary>
-public sealed class ForkException(Topic topic, Fork fork, IReadOnlyList<VerifiedEvidence> evidence) : SubscriptionException(
-    $"Topic '{topic}': two different batches are certified in slot {fork.Slot}, so more witnesses are faulty than the "
-    + "cluster tolerates, or have been restored from backups. "
-    + (evidence.Count > 0 ? $"Save the evidence, which names {evidence.Count} of them. "
-        : fork.First is null ? "This reader has kept only the digest of the earlier batch, so it has no evidence. "
-            + "After a restore, a reset of its cursor lets it read what was published since. "
-        : "The two certificates prove nothing against a single witness. ")
-    + "Stop using the cluster until its operators have investigated.")
+public sealed class ForkException : SubscriptionException
 {
+    internal ForkException(Topic topic, Fork fork, IReadOnlyList<VerifiedEvidence> evidence)
+        : base(
+            $"Topic '{topic}': two different batches are certified in slot {fork.Slot}, so more witnesses are faulty than the "
+            + "cluster tolerates, or have been restored from backups. "
+            + (evidence.Count > 0 ? $"Save the evidence, which names {evidence.Count} of them. "
+                : fork.First is null ? "This reader has kept only the digest of the earlier batch, so it has no evidence. "
+                    + "After a restore, a reset of its cursor lets it read what was published since. "
+                : "The two certificates prove nothing against a single witness. ")
+            + "Stop using the cluster until its operators have investigated.")
+    {
+        Fork = fork;
+        Evidence = evidence;
+    }
+
     /// <summary>The slot and the two certificates.</summary>
-    public Fork Fork { get; } = fork;
+    internal Fork Fork { get; }
 
     /// <summary>Proof of which witnesses are faulty. Anybody who has cluster.yaml can verify it.</summary>
-    public IReadOnlyList<VerifiedEvidence> Evidence { get; } = evidence;
+    public IReadOnlyList<VerifiedEvidence> Evidence { get; }
 }
 
 /// <summary>Another subscription, in this process or another, is using the cursor.</summary>

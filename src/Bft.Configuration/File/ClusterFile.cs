@@ -36,7 +36,7 @@ public sealed class ClusterFile
     }
 
     /// <summary>The settings that determine the cluster id.</summary>
-    public Genesis Genesis { get; }
+    internal Genesis Genesis { get; }
 
     /// <summary>The newest known committee: its public keys and quorum size, as needed to verify receipts and evidence.</summary>
     public Committee Committee { get; private set; }

@@ -9,7 +9,7 @@ using Bft.Storage;
 namespace Bft.Configuration;
 
 /// <summary>The two text files of a change of committee: a proposal, and the chain of certified changes.</summary>
-public static class CommitteeFiles
+internal static class CommitteeFiles
 {
     private const string ChainLabel = "BFT COMMITTEE CHAIN";
     private const string ProposalLabel = "BFT COMMITTEE PROPOSAL";

@@ -5,7 +5,7 @@ using Bft.Protocol.Membership;
 namespace Bft.Configuration;
 
 /// <summary>Creates the settings of a new cluster, as <c>bft init</c> does.</summary>
-public static class NewCluster
+internal static class NewCluster
 {
     /// <summary>Creates settings in which each of the given clients may publish to and read every topic.</summary>
     /// <param name="name">The cluster's name.</param>

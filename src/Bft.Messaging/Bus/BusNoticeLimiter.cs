@@ -5,7 +5,7 @@ namespace Bft.Messaging;
 /// Ten notices of each kind pass in a minute. For the rest, one notice without a position gives their number and the
 /// total, at the end of that minute or when the limiter is disposed.
 /// </remarks>
-public sealed class BusNoticeLimiter : IDisposable
+internal sealed class BusNoticeLimiter : IDisposable
 {
     private const int ShownMax = 10;
 

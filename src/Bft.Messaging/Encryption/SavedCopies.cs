@@ -5,7 +5,7 @@ using Bft.Protocol.Model;
 namespace Bft.Messaging;
 
 /// <summary>Lets a bridge save an encrypted message as it was signed, and read it later.</summary>
-public static class SavedCopies
+internal static class SavedCopies
 {
     /// <summary>Returns the content without the envelope, or null if this client's keys do not open the message.</summary>
     /// <remarks>The copy needs only the subject, the headers and the payload.</remarks>

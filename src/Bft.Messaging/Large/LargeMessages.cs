@@ -4,7 +4,7 @@ using Bft.Protocol.Bodies;
 namespace Bft.Messaging;
 
 /// <summary>Checks content against the manifest of a large message, which is the message in its receipt.</summary>
-public static class LargeMessages
+internal static class LargeMessages
 {
     /// <summary>Returns the content's length, or null unless the message is a manifest that is not encrypted.</summary>
     public static long? LengthOf(in Message manifest) => Manifest.In(manifest)?.Length;

@@ -1,8 +1,7 @@
 namespace Bft.Node;
 
 /// <summary>Prints why a witness process ends, without letting a blocked or failing output keep it alive.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FailureOutput
+internal static class FailureOutput
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 

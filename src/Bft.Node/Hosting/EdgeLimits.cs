@@ -7,8 +7,7 @@ namespace Bft.Node;
 /// A session is a call on which the caller has proven its key. An identity is such a key. A stranger, in the names
 /// below, is a connection without a session.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record EdgeLimits
+internal sealed record EdgeLimits
 {
     private const int KiB = 1024;
     private const int MiB = 1024 * KiB;

@@ -6,8 +6,7 @@ using Bft.Storage;
 namespace Bft.Node;
 
 /// <summary>The exit codes of a witness process. Codes below 30 belong to the other <c>bft</c> commands.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class NodeExitCode
+internal static class NodeExitCode
 {
     /// <summary>The witness was asked to stop, and stopped cleanly.</summary>
     public const int Ok = 0;
@@ -44,8 +43,7 @@ public static class NodeExitCode
 
 /// <summary>Thrown when a witness cannot start or cannot continue. The message tells the operator what to do.</summary>
 [SuppressMessage("Naming", "CA1710", Justification = "It is what the operator sees: a failure with an exit code.")]
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class NodeFailure : Exception
+internal sealed class NodeFailure : Exception
 {
     /// <summary>Creates a failure with an exit code, a message for the operator and an optional cause.</summary>
     public NodeFailure(int exitCode, string message, Exception? cause = null)

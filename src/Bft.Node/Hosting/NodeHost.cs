@@ -16,8 +16,7 @@ using static Grpc.Health.V1.HealthCheckResponse.Types;
 namespace Bft.Node;
 
 /// <summary>Runs a witness in the current process.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class NodeHost
+internal static class NodeHost
 {
     /// <summary>Starts a witness and runs it until the token is cancelled or the witness fails.</summary>
     /// <exception cref="NodeFailure">The witness could not start or could not continue.</exception>

@@ -6,8 +6,7 @@ using Microsoft.Extensions.Logging;
 namespace Bft.Node;
 
 /// <summary>The settings of one witness process. Settings that the whole cluster shares are in cluster.yaml.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record NodeOptions
+internal sealed record NodeOptions
 {
     /// <summary>Beside the key file, the file with this suffix holds the key that the witness will have after a change.</summary>
     public const string NextKeySuffix = ".next";

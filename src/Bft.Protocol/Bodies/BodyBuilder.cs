@@ -12,8 +12,7 @@ namespace Bft.Protocol.Bodies;
 /// </remarks>
 /// <param name="limits">The cluster's.</param>
 /// <param name="encoding">How chunks are stored, unless the first is not an eighth shorter then: such a batch is stored as it is.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BodyBuilder(ClusterLimits limits, BodyEncoding encoding = BodyEncoding.Identity)
+internal sealed class BodyBuilder(ClusterLimits limits, BodyEncoding encoding = BodyEncoding.Identity)
 {
     /// <summary>Subjects with an open chunk at one time; one more closes the chunk that was opened first. Bounds memory to 64 × 16 KiB.</summary>
     private const int OpenChunksMax = 64;

@@ -4,8 +4,7 @@ using Bft.Crypto;
 namespace Bft.Protocol.Bodies;
 
 /// <summary>The Merkle tree (RFC 6962) over a body's chunks as stored: the table is leaf 0, entry i is leaf i + 1.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class BodyRoot
+internal static class BodyRoot
 {
     public static Digest Of(ReadOnlySpan<byte> body, ChunkTable table)
     {

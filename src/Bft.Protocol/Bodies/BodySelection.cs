@@ -10,8 +10,7 @@ namespace Bft.Protocol.Bodies;
 /// The proof is the chunk table, which names the subject of every chunk and is covered by the body's root like the
 /// chunks. docs/design/wire.md describes the encoding.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BodySelection
+internal sealed class BodySelection
 {
     private const int ChunkFixedLength = 4 + 1;
 

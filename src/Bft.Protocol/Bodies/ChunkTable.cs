@@ -8,8 +8,7 @@ namespace Bft.Protocol.Bodies;
 /// <summary>Consecutive positions in a batch.</summary>
 /// <param name="First">Position of the first message, from 0.</param>
 /// <param name="Count">How many follow each other; at least 1.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct PositionRun(int First, int Count);
+internal readonly record struct PositionRun(int First, int Count);
 
 /// <summary>What a body's table says about one of its other chunks.</summary>
 /// <param name="Subject">The subject of each message in it.</param>
@@ -17,12 +16,10 @@ public readonly record struct PositionRun(int First, int Count);
 /// <param name="Length">Length as stored. Unit: bytes.</param>
 /// <param name="MessageCount">Messages in it; at least 1.</param>
 /// <param name="Runs">Where in the batch they stand, in the order of the chunk.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct ChunkEntry(string Subject, int Offset, int Length, int MessageCount, ArraySegment<PositionRun> Runs);
+internal readonly record struct ChunkEntry(string Subject, int Offset, int Length, int MessageCount, ArraySegment<PositionRun> Runs);
 
 /// <summary>Chunk 0 of a body: lists exactly the other chunks. Begins with its own length, so that a body can be cut without more.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ChunkTable
+internal sealed class ChunkTable
 {
     internal const int HeaderLength = 8;
     internal const int EntryFixedLength = 14;

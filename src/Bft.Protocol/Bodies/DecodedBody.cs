@@ -31,8 +31,7 @@ public enum DecodeError
 public readonly record struct DecodedMessage(Message Message, DecodeError Error);
 
 /// <summary>Reads bodies, for every reader alike. Total: a body that no publisher should have made gives errors, never an exception.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class DecodedBody
+internal static class DecodedBody
 {
     /// <summary>The messages of a batch in the order in which they were published; <see cref="BodyDescription.MessageCount"/> of them.</summary>
     public static DecodedMessage[] Read(in BodyDescription description, ReadOnlyMemory<byte> body, ClusterLimits limits)

@@ -7,12 +7,10 @@ namespace Bft.Protocol.Bodies;
 /// <summary>Where the job of a dead letter was, as the letter says.</summary>
 /// <param name="Topic">The job's topic.</param>
 /// <param name="Stream">The job's stream, or the default value if the letter names none.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct LetterSource(Topic Topic, StreamId Stream);
+internal readonly record struct LetterSource(Topic Topic, StreamId Stream);
 
 /// <summary>M3: reads from a dead letter whose content it copies. Only the readers of those topics get the letter.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class LetterSources
+internal static class LetterSources
 {
     /// <summary>Witnesses look into the messages of the topics with this prefix, and of no others.</summary>
     public const string Prefix = "dead/";

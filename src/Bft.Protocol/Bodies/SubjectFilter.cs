@@ -9,8 +9,7 @@ namespace Bft.Protocol.Bodies;
 /// rest, which may be nothing: <c>fx/#</c> matches <c>fx</c> and <c>fx/eur/usd</c>. A message without a subject has one
 /// empty level.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class SubjectFilter
+internal sealed class SubjectFilter
 {
     /// <summary>The maximum number of patterns in a filter.</summary>
     public const int PatternsMax = 64;

@@ -5,8 +5,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Certifying;
 
 /// <summary>What became of an ack.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum AckOutcome
+internal enum AckOutcome
 {
     /// <summary>The first of this witness in this slot; it counts.</summary>
     Counted,
@@ -23,8 +22,7 @@ public enum AckOutcome
 /// The same class in witness, publisher and simulator. Its owner bounds it (C3): it feeds only acks of slots in the stream's window, and
 /// forgets the slots below; at most window × witnesses acks are kept, about 300 bytes each.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class AckCollector(Committee committee)
+internal sealed class AckCollector(Committee committee)
 {
     private static readonly Dictionary<Sequence, VerifiedAck?[]> None = [];
     private Dictionary<Sequence, VerifiedAck?[]> _slots = None; // an idle stream has no table

@@ -9,8 +9,7 @@ namespace Bft.Protocol.Certifying;
 /// Leaves and digests are compared, never roots or signatures: an honest witness signs one leaf under many roots. Costs one walk over a
 /// window per ack, so owners ask only about streams in which some ack differs from their own chain.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class AckConflicts
+internal static class AckConflicts
 {
     /// <summary>Evidence against the witness of <paramref name="ack"/>, if the statements at hand show any.</summary>
     /// <param name="collector">Holds the first ack of each witness per slot.</param>

@@ -6,8 +6,7 @@ namespace Bft.Protocol.Certifying;
 /// <summary>E8: asks witnesses whether they store the batches of certificates from earlier epochs, and counts the answers.</summary>
 /// <remarks>The keys of an earlier epoch may have been stolen since, so its certificates prove nothing by themselves.</remarks>
 /// <param name="isEnough">Tells whether a set of witnesses includes a correct one.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Confirmations(Predicate<WitnessSet> isEnough)
+internal sealed class Confirmations(Predicate<WitnessSet> isEnough)
 {
     private const int BatchesMax = 32 * 1024;
     private const int WantedMax = 1024;

@@ -10,8 +10,7 @@ namespace Bft.Protocol.Certifying;
 /// <para>Why both counts: with f + 1 floors one correct witness has really cut the slot, so that it was certified; and of n − f witnesses that lack it
 /// at least n − 2f are correct, so that whoever else may have it need not be waited for. Keeps three numbers per witness, whatever is told.</para>
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class StreamFloors(Committee committee)
+internal sealed class StreamFloors(Committee committee)
 {
     private const int UnservedMax = 3;
 

@@ -6,8 +6,7 @@ namespace Bft.Protocol.Certifying;
 
 /// <summary>The stored tips that one witness told somebody, and the digest over all of them by which both sides know that none is missing (R4, W8).</summary>
 /// <remarks>About 150 bytes per stream; whoever is told bounds how many.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class TipList
+internal sealed class TipList
 {
     private const int EntryLength = Digest.Length + 8 + Digest.Length;
 

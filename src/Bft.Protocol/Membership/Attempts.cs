@@ -1,8 +1,7 @@
 namespace Bft.Protocol.Membership;
 
 /// <summary>E2: the numbering of the attempts to agree on one change.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Attempts
+internal static class Attempts
 {
     /// <summary>An attempt may be this far above the common one. The limit keeps a bad proposal from using up the numbers.</summary>
     private const uint LeadMax = 100;

@@ -7,7 +7,6 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Membership;
 
 /// <summary>A message about a change of committee. docs/design/wire.md describes the layouts.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract record CommitteeMessage
 {
     private protected const int BatchLength = (2 * Digest.Length) + 8;
@@ -122,8 +121,7 @@ public abstract record CommitteeMessage
 }
 
 /// <summary>E2, E3: the votes that a member holds.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record VotesMessage(IReadOnlyList<Votes> Votes) : CommitteeMessage
+internal sealed record VotesMessage(IReadOnlyList<Votes> Votes) : CommitteeMessage
 {
     /// <summary>Each member has one approval and one confirmation, and one quorum of approvals is kept beside them.</summary>
     internal const int CountMax = (2 * CommitteeSize.Max) + 1;
@@ -137,8 +135,7 @@ public sealed record VotesMessage(IReadOnlyList<Votes> Votes) : CommitteeMessage
 }
 
 /// <summary>E8: asks a witness which of these batches it stores as certified.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record BatchQuestion(IReadOnlyList<BatchRef> Batches) : CommitteeMessage
+internal sealed record BatchQuestion(IReadOnlyList<BatchRef> Batches) : CommitteeMessage
 {
     /// <summary>The most batches in one question.</summary>
     public const int CountMax = 256;
@@ -147,23 +144,20 @@ public sealed record BatchQuestion(IReadOnlyList<BatchRef> Batches) : CommitteeM
 }
 
 /// <summary>E8: the batches of a question that the witness stores as certified.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record BatchAnswer(IReadOnlyList<BatchRef> Batches) : CommitteeMessage
+internal sealed record BatchAnswer(IReadOnlyList<BatchRef> Batches) : CommitteeMessage
 {
     public override byte[] Encode() => [(byte)Type.BatchAnswer, .. BytesOf(Batches)];
 }
 
 /// <summary>Asks a witness for a <see cref="CommitteeReport"/>.</summary>
 /// <param name="Proposal">If it names a key that the witness has, the report proves that (E4).</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ReportRequest(Votes? Proposal = null) : CommitteeMessage
+internal sealed record ReportRequest(Votes? Proposal = null) : CommitteeMessage
 {
     public override byte[] Encode() => [(byte)Type.ReportRequest, .. Proposal?.Encode() ?? []];
 }
 
 /// <summary>E2: an operator tells its own witness to approve a proposal. The answer is a <see cref="CommitteeReport"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ApprovalRequest(Votes Proposal) : CommitteeMessage
+internal sealed record ApprovalRequest(Votes Proposal) : CommitteeMessage
 {
     /// <summary>Without terms, the approval lasts one day and is not urgent.</summary>
     public ApprovalTerms? Terms { get; init; }
@@ -180,8 +174,7 @@ public sealed record ApprovalRequest(Votes Proposal) : CommitteeMessage
 }
 
 /// <summary>E2: an operator tells its own witness to end a proposal's attempt. The answer is a <see cref="CommitteeReport"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record CancelRequest(Votes Proposal) : CommitteeMessage
+internal sealed record CancelRequest(Votes Proposal) : CommitteeMessage
 {
     public override byte[] Encode() => [(byte)Type.CancelRequest, .. Proposal.Encode()];
 }
@@ -205,7 +198,7 @@ public sealed record CommitteeReport(
     public string Refusal { get; init; } = "";
 
     /// <summary>The witness's own part in the vote.</summary>
-    public VoterState? Voter { get; init; }
+    internal VoterState? Voter { get; init; }
 
     public override byte[] EncodeExtension() => Voter?.Encode() ?? [];
 

@@ -138,7 +138,7 @@ public sealed class CommitteeSurvey
     }
 
     /// <summary>Returns what a member says about its own vote, or null if it has not answered.</summary>
-    public VoterState? VoterOf(WitnessIndex member) => Array.Find(_members, each => each.Member == member).Report?.Voter;
+    internal VoterState? VoterOf(WitnessIndex member) => Array.Find(_members, each => each.Member == member).Report?.Voter;
 
     /// <summary>E4: judges the proposed members. Their reports must answer a <see cref="ReportRequest"/> for this proposal.</summary>
     /// <param name="proposal">A proposal for the next epoch.</param>
@@ -146,7 +146,7 @@ public sealed class CommitteeSurvey
     /// <see cref="StoredBatches"/> of a survey that is at most a minute old. Under load, a newcomer may never reach the present number.
     /// </param>
     /// <exception cref="ArgumentException">The proposal cannot follow the committee.</exception>
-    public Readiness ReadinessOf(Votes proposal, long earlierStoredBatches = long.MaxValue)
+    internal Readiness ReadinessOf(Votes proposal, long earlierStoredBatches = long.MaxValue)
     {
         ArgumentNullException.ThrowIfNull(proposal);
         if (proposal.Change.WhyNotAfter(Committee) is { } why)

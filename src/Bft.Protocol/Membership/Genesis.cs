@@ -7,8 +7,7 @@ namespace Bft.Protocol.Membership;
 /// <summary>
 /// The settings that define a cluster: name, nonce, witness keys and limits. Their hash is the cluster id.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Genesis
+internal sealed class Genesis
 {
     /// <summary>The length of the nonce, in bytes.</summary>
     public const int NonceLength = 32;

@@ -9,8 +9,7 @@ namespace Bft.Protocol.Membership;
 /// <param name="Reading">Identifies one pass over the inventory, so that a page of an earlier pass does not count.</param>
 /// <param name="After">The last batch that has been listed, or the default value at the start.</param>
 /// <param name="List">0 while streams are listed. Otherwise it is the number of the next list of incarnations, from 1.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct InventoryCursor(Epoch Epoch, ulong Reading, BatchRef After = default, int List = 0)
+internal readonly record struct InventoryCursor(Epoch Epoch, ulong Reading, BatchRef After = default, int List = 0)
 {
     internal const int Length = 4 + 8 + (2 * Digest.Length) + 8 + 4;
 
@@ -30,8 +29,7 @@ public readonly record struct InventoryCursor(Epoch Epoch, ulong Reading, BatchR
 }
 
 /// <summary>E6: asks a witness for the next page of its inventory.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record InventoryRequest(InventoryCursor From) : CommitteeMessage
+internal sealed record InventoryRequest(InventoryCursor From) : CommitteeMessage
 {
     public override byte[] Encode() => [(byte)Type.InventoryRequest, .. From.Encode()];
 }
@@ -44,8 +42,7 @@ public sealed record InventoryRequest(InventoryCursor From) : CommitteeMessage
 /// <param name="Tips">Its stored tips.</param>
 /// <param name="Open">The batches above those tips that it has acked, kept or reserved.</param>
 /// <param name="Retired">A reader ignores these, and a witness sends none.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record InventoryPage(
+internal sealed record InventoryPage(
     InventoryCursor From,
     InventoryCursor? Next,
     Run Run,

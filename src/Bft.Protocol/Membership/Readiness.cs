@@ -1,8 +1,7 @@
 namespace Bft.Protocol.Membership;
 
 /// <summary>E4: whether one proposed member is ready.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum MemberReadiness
+internal enum MemberReadiness
 {
     /// <summary>It has not answered.</summary>
     NoAnswer,
@@ -18,8 +17,7 @@ public enum MemberReadiness
 }
 
 /// <summary>E4: whether the proposed committee could work now. Operators ask before they approve, and members before they confirm.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Readiness
+internal sealed class Readiness
 {
     /// <summary>A newcomer must store what the members stored at most this long ago. Unit: milliseconds.</summary>
     public const long BehindMaxMs = 60_000;

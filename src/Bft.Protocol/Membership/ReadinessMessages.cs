@@ -6,8 +6,7 @@ namespace Bft.Protocol.Membership;
 /// <param name="Proposal">The proposal.</param>
 /// <param name="AskedAtMs">The member's clock. The answer repeats it, which shows that the answer is fresh.</param>
 /// <remarks>It travels as the extension of an empty <see cref="BatchQuestion"/>.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ReadinessQuestion(Votes Proposal, long AskedAtMs) : CommitteeMessage
+internal sealed record ReadinessQuestion(Votes Proposal, long AskedAtMs) : CommitteeMessage
 {
     public override byte[] Encode() => new BatchQuestion([]).Encode();
 
@@ -24,8 +23,7 @@ public sealed record ReadinessQuestion(Votes Proposal, long AskedAtMs) : Committ
 /// <param name="Possession">The proposal, with the peer's proof of possession if it has the proposed key.</param>
 /// <param name="AskedAtMs">The time in the question.</param>
 /// <param name="StoredBatches">The sum of the peer's stored tips over all streams.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ReadinessAnswer(Votes Possession, long AskedAtMs, long StoredBatches) : CommitteeMessage
+internal sealed record ReadinessAnswer(Votes Possession, long AskedAtMs, long StoredBatches) : CommitteeMessage
 {
     public override byte[] Encode() => [(byte)Type.ReadinessAnswer, .. BytesOf(AskedAtMs), .. BytesOf(StoredBatches), .. Possession.Encode()];
 

@@ -5,8 +5,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Membership;
 
 /// <summary>E2, E3: what a member says about its own part in the vote. It is not signed, so nobody passes it on.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class VoterState
+internal sealed class VoterState
 {
     private const int Length = 4 + 4 + Digest.Length + 4 + Digest.Length + ApprovalTerms.Length + 8;
 

@@ -5,7 +5,6 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Membership;
 
 /// <summary>What a member says about a change. The numeric values are part of what it signs.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public enum VoteKind : byte
 {
     /// <summary>The member's operator agrees to the change (E2).</summary>
@@ -59,7 +58,7 @@ public sealed record Votes(CommitteeChange Change, VoteKind Kind, uint Attempt, 
         Signatures.Any(vote => vote.Witness == witness && scheme.Verify(key, StatementOf(witness), vote.Signature));
 
     /// <summary>Checks that the change can follow a committee, and that its members signed every vote.</summary>
-    public bool TryVerify(Committee committee, ISignatureScheme scheme, [NotNullWhen(true)] out VerifiedVotes? verified, out RejectReason reason)
+    internal bool TryVerify(Committee committee, ISignatureScheme scheme, [NotNullWhen(true)] out VerifiedVotes? verified, out RejectReason reason)
     {
         ArgumentNullException.ThrowIfNull(committee);
         reason = Kind == VoteKind.Possession || Change.IsRestore ? RejectReason.Malformed : WhyRejected(committee, scheme);
@@ -71,7 +70,7 @@ public sealed record Votes(CommitteeChange Change, VoteKind Kind, uint Attempt, 
     /// <param name="committee">The committee that votes.</param>
     /// <param name="scheme">Verifies the signatures.</param>
     /// <param name="reason">Why something was left out, or <see cref="RejectReason.None"/>.</param>
-    public VerifiedVotes? KeepValid(Committee committee, ISignatureScheme scheme, out RejectReason reason)
+    internal VerifiedVotes? KeepValid(Committee committee, ISignatureScheme scheme, out RejectReason reason)
     {
         if (!(this with { Signatures = [] }).TryVerify(committee, scheme, out _, out reason))
         {
@@ -163,8 +162,7 @@ public sealed record Votes(CommitteeChange Change, VoteKind Kind, uint Attempt, 
 }
 
 /// <summary>Votes whose signatures were verified. Only <see cref="Membership.Votes"/> creates them.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class VerifiedVotes
+internal sealed class VerifiedVotes
 {
     internal VerifiedVotes(Votes votes) => Votes = votes;
 

@@ -3,7 +3,6 @@ using Bft.Crypto;
 namespace Bft.Protocol.Model;
 
 /// <summary>Identifies one batch by its slot and the hash of its statement.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct BatchRef(StreamId Stream, Sequence Sequence, Digest Digest)
 {
     public Slot Slot => new(Stream, Sequence);

@@ -1,8 +1,7 @@
 namespace Bft.Protocol.Model;
 
 /// <summary>The commit number of a witness's journal. It only increases, also across restarts.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct Mark(ulong Value) : IComparable<Mark>
+internal readonly record struct Mark(ulong Value) : IComparable<Mark>
 {
     public static bool operator <(Mark left, Mark right) => left.Value < right.Value;
 

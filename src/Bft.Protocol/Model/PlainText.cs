@@ -4,8 +4,7 @@ using System.Text;
 namespace Bft.Protocol.Model;
 
 /// <summary>Makes text from users or other parties safe to show on a terminal and to write to a log.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class PlainText
+internal static class PlainText
 {
     /// <summary>
     /// Replaces control characters, line breaks and bidirectional marks with visible escapes such as <c>\x1b</c> and

@@ -9,8 +9,7 @@ namespace Bft.Protocol.Model;
 /// <param name="Acks">The witness's own ack of <paramref name="Original"/>; null when there is none.</param>
 /// <param name="Certificate">What covers the slot; below the floor the stream's tip certificate; null when there is none.</param>
 /// <param name="Text">For people; at most 512 bytes in UTF-8. Decides nothing.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record Refusal(
+internal sealed record Refusal(
     Slot Slot, RefusalReason Reason, SignedStatement? Original = null, AckBundle? Acks = null, QuorumCertificate? Certificate = null, string Text = "")
 {
     /// <summary>W11: with <see cref="RefusalReason.Full"/> and <see cref="RefusalReason.Retired"/>, signed originals of the live incarnations, the newest slot of each first. <value>Default: none.</value></summary>

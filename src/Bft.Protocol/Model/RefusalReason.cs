@@ -63,8 +63,7 @@ public enum RefusalReason : byte
 }
 
 /// <summary>What a publisher makes of a reason.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class RefusalReasons
+internal static class RefusalReasons
 {
     /// <summary>Waiting does not help: when f + 1 witnesses say so, one of them is correct and the publish has failed.</summary>
     public static bool IsPermanent(this RefusalReason reason) => reason is RefusalReason.Malformed or RefusalReason.NotAllowed or RefusalReason.OverLimit

@@ -2,8 +2,7 @@ namespace Bft.Protocol.Model;
 
 /// <summary>Names one run of a witness process; durable before the run's first ack. A later run has a higher number, also after the memory of earlier ones is lost (W9).</summary>
 /// <param name="Value">The clock when the run began, in milliseconds since 1970, times 65,536, and 16 random bits.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct Run(ulong Value)
+internal readonly record struct Run(ulong Value)
 {
     private const int RandomBits = 16;
 

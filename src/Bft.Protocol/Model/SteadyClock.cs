@@ -2,8 +2,7 @@ namespace Bft.Protocol.Model;
 
 /// <summary>Time that passed while the process ran, by a clock that may jump. For ages: 30 s in W11, retention in S2.</summary>
 /// <remarks>A jump back counts for nothing and a jump ahead for at most <see cref="StepMax"/>: a clock that is set wrong for a moment makes nothing old.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class SteadyClock(long elapsed = 0)
+internal sealed class SteadyClock(long elapsed = 0)
 {
     /// <summary>Most that one tick counts for. Unit: milliseconds.</summary>
     public const long StepMax = 10_000;

@@ -8,8 +8,7 @@ namespace Bft.Protocol.Publishing;
 /// <param name="Original">A statement with its publisher's signature; null when none was shown or it does not verify.</param>
 /// <param name="Certificate">A certificate; null when none was shown or it does not verify.</param>
 /// <param name="Live">W11: originals of live incarnations.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record CheckedRefusal(Refusal Refusal, VerifiedStatement? Original, VerifiedCertificate? Certificate, IReadOnlyList<VerifiedStatement> Live)
+internal sealed record CheckedRefusal(Refusal Refusal, VerifiedStatement? Original, VerifiedCertificate? Certificate, IReadOnlyList<VerifiedStatement> Live)
 {
     /// <summary>Checks signatures: hosts do it outside the core.</summary>
     public static CheckedRefusal Check(Refusal refusal, BatchVerifier batches, AckVerifier acks)

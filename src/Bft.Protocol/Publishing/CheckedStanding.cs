@@ -7,8 +7,7 @@ namespace Bft.Protocol.Publishing;
 /// <summary>A witness's answer to an inquiry, with what it proves (P7). What does not verify is left out.</summary>
 /// <param name="Originals">Signed by the publisher who asked, in the topic asked about.</param>
 /// <param name="Certificates">Of streams that <paramref name="Originals"/> name; a certificate alone does not say which incarnation's it is.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record CheckedStanding(IReadOnlyList<VerifiedStatement> Originals, IReadOnlyList<VerifiedCertificate> Certificates)
+internal sealed record CheckedStanding(IReadOnlyList<VerifiedStatement> Originals, IReadOnlyList<VerifiedCertificate> Certificates)
 {
     /// <summary>Originals that prove nothing, after which no more are looked at: a faulty witness could show thousands.</summary>
     private const int WorthlessMax = 16;

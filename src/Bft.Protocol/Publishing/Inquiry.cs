@@ -5,8 +5,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Publishing;
 
 /// <summary>P7: asks the witnesses for our live incarnations in a topic and the highest certified one, and gathers what they prove.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Inquiry
+internal sealed class Inquiry
 {
     private readonly PublisherPatience _patience;
     private readonly SortedDictionary<Incarnation, ShownStream> _shown = []; // bound: each is proven by an original of our own

@@ -5,27 +5,22 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Publishing;
 
 /// <summary>Send this batch to this witness; a repeat names the same bytes.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct BatchSend(WitnessIndex To, VerifiedBatch Batch);
+internal readonly record struct BatchSend(WitnessIndex To, VerifiedBatch Batch);
 
 /// <summary>Hand this certificate to this witness (P5, R5).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct CertificateHandOver(WitnessIndex To, VerifiedCertificate Certificate);
+internal readonly record struct CertificateHandOver(WitnessIndex To, VerifiedCertificate Certificate);
 
 /// <summary>P5: this batch's publish is complete. The role names the batch no more, so the host may give its body's memory back once its own sends are done.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct CoveredBatch(VerifiedBatch Batch, VerifiedCertificate Certificate);
+internal readonly record struct CoveredBatch(VerifiedBatch Batch, VerifiedCertificate Certificate);
 
 /// <summary>P6: f + 1 witnesses refused this batch for good, so a correct one did. It may still be certified, but nobody should wait for that.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct BatchRefused(Sequence Sequence, RefusalReason Reason)
+internal readonly record struct BatchRefused(Sequence Sequence, RefusalReason Reason)
 {
     internal ExceededLimit Limit { get; init; }
 }
 
 /// <summary>Why an input changed nothing.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum PublisherIgnored
+internal enum PublisherIgnored
 {
     /// <summary>About another stream.</summary>
     OtherStream,
@@ -52,8 +47,7 @@ public enum PublisherIgnored
 /// <c>OnDurable</c>, and <see cref="Sends"/> then name them. <see cref="Certificates"/> are appended in the same order but wait for no
 /// flush: one that is lost is collected again.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PublisherEffects
+internal sealed class PublisherEffects
 {
     /// <summary>Append these to the journal, in order (P2).</summary>
     public IList<VerifiedBatch> Batches { get; } = [];

@@ -4,8 +4,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Publishing;
 
 /// <summary>Why a stream takes no more batches, for good.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract record PublisherEnd;
+internal abstract record PublisherEnd;
 
 /// <summary>
 /// P6: a witness showed something of this stream that we signed and forgot, or never signed: the journal was lost or put back to an older state,
@@ -15,13 +14,11 @@ public abstract record PublisherEnd;
 /// <param name="Ours">What we signed there; null when we signed nothing there.</param>
 /// <param name="Shown">What was shown, under our own signature; null when a certificate is the proof.</param>
 /// <param name="Certificate">A quorum's word for what was shown; null when an original is the proof.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record JournalLost(Slot Slot, VerifiedStatement? Ours, VerifiedStatement? Shown, VerifiedCertificate? Certificate) : PublisherEnd;
+internal sealed record JournalLost(Slot Slot, VerifiedStatement? Ours, VerifiedStatement? Shown, VerifiedCertificate? Certificate) : PublisherEnd;
 
 /// <summary>
 /// P6, W11: this incarnation is retired, or finds no place. What was submitted is still sent, and still reported when it is covered; what is not by then is
 /// published again in a new incarnation, marked as a possible repeat.
 /// </summary>
 /// <param name="Reason">Retired or full.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record NewIncarnationNeeded(RefusalReason Reason) : PublisherEnd;
+internal sealed record NewIncarnationNeeded(RefusalReason Reason) : PublisherEnd;

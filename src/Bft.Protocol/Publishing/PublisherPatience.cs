@@ -1,8 +1,7 @@
 namespace Bft.Protocol.Publishing;
 
 /// <summary>How patient a publisher is. Decides nothing but the traffic: W and B are the cluster's.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PublisherPatience
+internal sealed record PublisherPatience
 {
     public static PublisherPatience Default { get; } = new();
 

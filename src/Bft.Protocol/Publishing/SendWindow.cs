@@ -4,8 +4,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Publishing;
 
 /// <summary>Why a publish has to wait.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum WaitReason
+internal enum WaitReason
 {
     /// <summary>P4: W batches are not covered yet.</summary>
     WindowSlots,

@@ -5,8 +5,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Publishing;
 
 /// <summary>P7: one incarnation of ours as witnesses show it, and our journal if it holds something of it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ShownStream(StreamHeader header)
+internal sealed class ShownStream(StreamHeader header)
 {
     private readonly SortedDictionary<Sequence, VerifiedStatement> _originals = []; // bound: what a committee's answers hold
     private readonly SortedSet<Sequence> _forks = [];

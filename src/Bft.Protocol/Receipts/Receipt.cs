@@ -73,7 +73,7 @@ public sealed record Receipt(
     /// <exception cref="ArgumentException">
     /// The range does not contain the batch, or a position is out of range.
     /// </exception>
-    public static Receipt Create(VerifiedBatch batch, CertifiedRange range, ClusterLimits limits, params IReadOnlyCollection<int> positions)
+    internal static Receipt Create(VerifiedBatch batch, CertifiedRange range, ClusterLimits limits, params IReadOnlyCollection<int> positions)
     {
         ArgumentNullException.ThrowIfNull(batch);
         ArgumentNullException.ThrowIfNull(range);

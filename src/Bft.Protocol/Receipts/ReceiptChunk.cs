@@ -6,5 +6,4 @@ namespace Bft.Protocol.Receipts;
 /// <param name="Index">The chunk's index in the body. Chunk 0 is the chunk table.</param>
 /// <param name="Bytes">The chunk as it is stored.</param>
 /// <param name="Path">The sibling hashes from the leaf up, at most <see cref="FormatLimits.BodyPathMax"/>.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ReceiptChunk(int Index, ReadOnlyMemory<byte> Bytes, IReadOnlyList<Digest> Path);

@@ -28,7 +28,7 @@ public sealed class VerifiedReceipt
     /// The batch's statement. <see cref="VerifiedStatement.IsSigned"/> says whether the receipt also carries a valid
     /// publisher signature.
     /// </summary>
-    public VerifiedStatement Statement { get; }
+    internal VerifiedStatement Statement { get; }
 
     /// <summary>The certificate that covers the batch.</summary>
     public VerifiedCertificate Certificate { get; }

@@ -10,8 +10,7 @@ namespace Bft.Protocol.Receiving;
 /// The statements from the certificate's batch backwards. The last one names the batch in the slot as its predecessor.
 /// The chain is empty if the slot is the certificate's own.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record CertifiedClaim(VerifiedCertificate Certificate, IReadOnlyList<VerifiedStatement> Chain)
+internal sealed record CertifiedClaim(VerifiedCertificate Certificate, IReadOnlyList<VerifiedStatement> Chain)
 {
     internal static CertifiedClaim Of(CertifiedRange range, Sequence slot) => new(range.Certificate, range.ChainDownTo(slot));
 }
@@ -23,8 +22,7 @@ public sealed record CertifiedClaim(VerifiedCertificate Certificate, IReadOnlyLi
 /// <param name="Slot">The slot with two certified batches.</param>
 /// <param name="First">The certificate seen first, or null if its batch was delivered in an earlier run.</param>
 /// <param name="Second">The conflicting certificate.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record Fork(Slot Slot, CertifiedClaim? First, CertifiedClaim Second)
+internal sealed record Fork(Slot Slot, CertifiedClaim? First, CertifiedClaim Second)
 {
     /// <summary>
     /// Returns evidence against each witness whose acknowledgements in both certificates cover the slot (C2).

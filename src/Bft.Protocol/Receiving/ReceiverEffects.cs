@@ -7,23 +7,20 @@ namespace Bft.Protocol.Receiving;
 /// <summary>The next batch of its stream, once per cursor (R2, R3).</summary>
 /// <param name="Batch">With its body, which now belongs to the host.</param>
 /// <param name="Range">The certificate that covers it, and the statements between: what a receipt is made of.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct ReceivedBatch(VerifiedBatch Batch, CertifiedRange Range);
+internal readonly record struct ReceivedBatch(VerifiedBatch Batch, CertifiedRange Range);
 
 /// <summary>Slots that are gone by an accepted floor (R4): the application is told that they were skipped.</summary>
 /// <param name="Stream">In which stream.</param>
 /// <param name="First">The first slot skipped.</param>
 /// <param name="Floor">The first slot not skipped.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct Skipped(StreamId Stream, Sequence First, Sequence Floor)
+internal readonly record struct Skipped(StreamId Stream, Sequence First, Sequence Floor)
 {
     /// <summary>B6: whether a restore has lost them.</summary>
     internal bool IsLost { get; init; }
 }
 
 /// <summary>Why a stream is wanted.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum WantedReason
+internal enum WantedReason
 {
     /// <summary>R4: tips prove more than was served for a while, or what was served skips slots. Another witness is to serve.</summary>
     Withheld,
@@ -43,27 +40,22 @@ public enum WantedReason
 /// <param name="First">The lowest slot of which the statement or the body is missing.</param>
 /// <param name="NotFrom">Who served it last; null when nobody did.</param>
 /// <param name="Reason">Why.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct Wanted(StreamId Stream, Sequence First, WitnessIndex? NotFrom, WantedReason Reason);
+internal readonly record struct Wanted(StreamId Stream, Sequence First, WitnessIndex? NotFrom, WantedReason Reason);
 
 /// <summary>A witness sent what no correct one sends: drop it and fail over (R4).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct Misbehaved(WitnessIndex Witness, RejectReason Reason);
+internal readonly record struct Misbehaved(WitnessIndex Witness, RejectReason Reason);
 
 /// <summary>Hand this certificate to this witness (R5); dropped when there is no connection to it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct HandOver(WitnessIndex To, VerifiedCertificate Certificate);
+internal readonly record struct HandOver(WitnessIndex To, VerifiedCertificate Certificate);
 
 /// <summary>What a witness asked for that lacks the statements or bodies of what was handed over to it (R5).</summary>
 /// <param name="To">Who asked.</param>
 /// <param name="Range">The certificate, and statements that it covers.</param>
 /// <param name="Batches">In the order of their slots. Their memory is the role's: copy it before the next input.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct HandOverAnswer(WitnessIndex To, CertifiedRange Range, IReadOnlyList<VerifiedBatch> Batches);
+internal readonly record struct HandOverAnswer(WitnessIndex To, CertifiedRange Range, IReadOnlyList<VerifiedBatch> Batches);
 
 /// <summary>Why an input changed nothing.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum ReceiverIgnored
+internal enum ReceiverIgnored
 {
     /// <summary>Known, delivered or skipped before (R3).</summary>
     AlreadyKnown,
@@ -89,8 +81,7 @@ public enum ReceiverIgnored
 
 /// <summary>What one input made a receiver decide. The host owns it, performs it and clears it.</summary>
 /// <remarks>Contract: deliveries go to the application in this order, and a cursor is durable when the application commits it (R3), never before.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ReceiverEffects
+internal sealed class ReceiverEffects
 {
     public IList<ReceivedBatch> Deliveries { get; } = [];
 

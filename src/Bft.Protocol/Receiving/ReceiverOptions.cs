@@ -3,8 +3,7 @@ using Bft.Protocol.Membership;
 namespace Bft.Protocol.Receiving;
 
 /// <summary>How much a receiver buffers, and how patient it is.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ReceiverOptions
+internal sealed record ReceiverOptions
 {
     public static ReceiverOptions Default { get; } = new();
 

@@ -9,8 +9,7 @@ namespace Bft.Protocol.Roles;
 
 /// <summary>A publisher's side of one stream. Implements rules P1 to P6 of docs/design/protocol.md; a new incarnation is a new role.</summary>
 /// <remarks>What its outputs promise is said by <see cref="PublisherEffects"/>. Not thread-safe: one thread at a time owns it.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PublisherRole
+internal sealed class PublisherRole
 {
     private readonly ISigner _signer;
     private readonly SendWindow _window;

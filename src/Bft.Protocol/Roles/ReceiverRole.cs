@@ -10,8 +10,7 @@ namespace Bft.Protocol.Roles;
 
 /// <summary>A receiver's side of one topic, all its streams. Implements rules R1 to R5, R7, X6 and B6 of docs/design/protocol.md.</summary>
 /// <remarks>Not thread-safe: one thread at a time owns it. Decoding is the host's, after delivery: it never affects order (R1).</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ReceiverRole
+internal sealed class ReceiverRole
 {
     private readonly Committee _committee;
     private readonly BatchVerifier _verifier;

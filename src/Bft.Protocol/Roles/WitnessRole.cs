@@ -13,8 +13,7 @@ namespace Bft.Protocol.Roles;
 /// This class has the path of a batch, from its ack to its certificate. The other inputs go to <see cref="Changes"/>,
 /// <see cref="Purges"/>, <see cref="Floors"/>, <see cref="Conflicts"/> and <see cref="Releases"/>.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class WitnessRole
+internal sealed class WitnessRole
 {
     /// <summary>The most streams with a held batch that are looked at again in one tick.</summary>
     private const int AgainMax = 32;

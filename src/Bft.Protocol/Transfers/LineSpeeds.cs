@@ -8,8 +8,7 @@ namespace Bft.Protocol.Transfers;
 /// </summary>
 /// <param name="size">The size of the committee.</param>
 /// <param name="batchBytesMax">The cluster's largest batch.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class LineSpeeds(CommitteeSize size, int batchBytesMax)
+internal sealed class LineSpeeds(CommitteeSize size, int batchBytesMax)
 {
     /// <summary>The speed that is expected until a lower one was measured. Unit: bytes per second.</summary>
     private const long AssumedSpeed = 1024 * 1024;

@@ -3,8 +3,7 @@ using Bft.Protocol.Membership;
 namespace Bft.Protocol.Transfers;
 
 /// <summary>Measures whether bytes from one witness arrive fast enough to keep waiting for a message that is late.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Transfer
+internal sealed class Transfer
 {
     /// <summary>A burst pays for a pause of at most this length, such as the wait for a lost packet.</summary>
     private const long PauseMsMax = 2000;

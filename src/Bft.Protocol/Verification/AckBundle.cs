@@ -9,16 +9,14 @@ namespace Bft.Protocol.Verification;
 /// <param name="Statement">The claim.</param>
 /// <param name="LeafIndex">From 0, below the root's leaf count.</param>
 /// <param name="Path">Sibling digests from the leaf up; at most <see cref="FormatLimits.AckPathMax"/>.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record AckLeaf(AckStatement Statement, int LeafIndex, IReadOnlyList<Digest> Path)
+internal sealed record AckLeaf(AckStatement Statement, int LeafIndex, IReadOnlyList<Digest> Path)
 {
     internal Digest[] PathArray => Path as Digest[] ?? [.. Path];
 }
 
 /// <summary>Acks as they travel: a signed root and some or all of its leaves. Nothing about it is known to be true.</summary>
 /// <remarks>Layout: docs/design/wire.md. The cluster is not in the bytes: it is the reader's own.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record AckBundle(AckRootStatement Root, Signature Signature, IReadOnlyList<AckLeaf> Leaves)
+internal sealed record AckBundle(AckRootStatement Root, Signature Signature, IReadOnlyList<AckLeaf> Leaves)
 {
     private const int HeadLength = 4 + 1 + 8 + 8 + 4 + Digest.Length + Signature.Length + 4;
     private const int LeafFixedLength = Digest.Length + 8 + Digest.Length + 8 + 4 + 1;

@@ -12,8 +12,7 @@ namespace Bft.Protocol.Verification;
 /// <param name="Mark">A group commit at or after the one that made the acks durable.</param>
 /// <param name="LeafCount">Leaves under the root; 1 to <see cref="FormatLimits.AckLeavesMax"/>.</param>
 /// <param name="Root">RFC 6962 root over the leaves.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct AckRootStatement(ClusterId Cluster, Epoch Epoch, WitnessIndex Witness, Run Run, Mark Mark, int LeafCount, Digest Root)
+internal readonly record struct AckRootStatement(ClusterId Cluster, Epoch Epoch, WitnessIndex Witness, Run Run, Mark Mark, int LeafCount, Digest Root)
 {
     /// <summary>Length of the bytes signed.</summary>
     public const int Length = StatementTag.Length + Digest.Length + 4 + 1 + 8 + 8 + 4 + Digest.Length;

@@ -6,8 +6,7 @@ namespace Bft.Protocol.Verification;
 /// <summary>A witness's claim, the leaf of an ack root: "this batch and each of its ancestors from base on are durable here, and I ack no other in those slots".</summary>
 /// <param name="Batch">The batch acked.</param>
 /// <param name="Base">The lowest slot that the claim reaches; at or below the batch's, and less than a window below it.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct AckStatement(BatchRef Batch, Sequence Base)
+internal readonly record struct AckStatement(BatchRef Batch, Sequence Base)
 {
     private const int Length = StatementTag.Length + Digest.Length + 4 + Digest.Length + 8 + 8 + Digest.Length;
 

@@ -7,8 +7,7 @@ namespace Bft.Protocol.Verification;
 
 /// <summary>Turns bundles and certificates into verified acks and certificates (C1). Remembers the roots it verified.</summary>
 /// <remarks>Not thread-safe: each reader of a connection has one of its own.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class AckVerifier
+internal sealed class AckVerifier
 {
     private readonly Committee _committee;
     private readonly ISignatureScheme _scheme;

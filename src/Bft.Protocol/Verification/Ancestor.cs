@@ -4,8 +4,7 @@ using Bft.Protocol.Model;
 namespace Bft.Protocol.Verification;
 
 /// <summary>What a batch follows.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum AncestorKind : byte
+internal enum AncestorKind : byte
 {
     /// <summary>Nothing: sequence 0 without a link.</summary>
     None = 0,
@@ -22,8 +21,7 @@ public enum AncestorKind : byte
 /// <param name="Digest">The batch followed; zeros when there is none.</param>
 /// <param name="Incarnation">For a link: the incarnation of the batch followed; zeros otherwise.</param>
 /// <param name="Sequence">For a link: the sequence of the batch followed; zero otherwise.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct Ancestor(AncestorKind Kind, Digest Digest, Incarnation Incarnation, Sequence Sequence)
+internal readonly record struct Ancestor(AncestorKind Kind, Digest Digest, Incarnation Incarnation, Sequence Sequence)
 {
     public static Ancestor None => default;
 

@@ -4,8 +4,7 @@ using Bft.Protocol.Model;
 namespace Bft.Protocol.Verification;
 
 /// <summary>How the chunks of a body are stored.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum BodyEncoding : byte
+internal enum BodyEncoding : byte
 {
     /// <summary>As they are.</summary>
     Identity = 0,
@@ -20,8 +19,7 @@ public enum BodyEncoding : byte
 /// <param name="MessageCount">Messages; at least 1.</param>
 /// <param name="Length">All chunks together. Unit: bytes.</param>
 /// <param name="Encoding">How the chunks other than the table are stored. An unknown value is acked like any other and fails to decode at receivers (R1).</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct BodyDescription(Digest Root, int ChunkCount, int MessageCount, int Length, BodyEncoding Encoding)
+internal readonly record struct BodyDescription(Digest Root, int ChunkCount, int MessageCount, int Length, BodyEncoding Encoding)
 {
     /// <summary>P6: the same messages were signed before, in an incarnation that was given up, and may have been delivered from there. In the statement the high bit of the encoding.</summary>
     public bool IsPossibleRepeat { get; init; }
@@ -35,8 +33,7 @@ public readonly record struct BodyDescription(Digest Root, int ChunkCount, int M
 
 /// <summary>What a publisher signs for a batch. The batch's identity is the digest of these bytes.</summary>
 /// <remarks>Layout: docs/design/wire.md. Parsed from the bytes that were signed, and never encoded again.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BatchStatement
+internal sealed class BatchStatement
 {
     /// <summary>Length without the topic's bytes.</summary>
     public const int FixedLength = StatementTag.Length + Digest.Length + PublicKey.Length + Incarnation.Length + 8 + Ancestor.Length

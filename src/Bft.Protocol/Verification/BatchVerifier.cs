@@ -6,8 +6,7 @@ using Bft.Protocol.Model;
 namespace Bft.Protocol.Verification;
 
 /// <summary>Turns signed batches into verified ones. Cheap checks come before signatures, signatures before bodies. Stateless: any thread may use it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BatchVerifier(ClusterId cluster, ClusterLimits limits, ISignatureScheme scheme)
+internal sealed class BatchVerifier(ClusterId cluster, ClusterLimits limits, ISignatureScheme scheme)
 {
     /// <summary>Verifies the statement and the publisher's signature; not whether that publisher may publish there.</summary>
     public bool TryVerifyStatement(ReadOnlySpan<byte> bytes, Signature signature, [NotNullWhen(true)] out VerifiedStatement? verified, out RejectReason reason)

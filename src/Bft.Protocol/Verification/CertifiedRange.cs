@@ -4,8 +4,7 @@ using Bft.Protocol.Model;
 namespace Bft.Protocol.Verification;
 
 /// <summary>Statements of consecutive slots that end at a certificate's batch, all of them covered by it (S1).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class CertifiedRange
+internal sealed class CertifiedRange
 {
     private CertifiedRange(VerifiedCertificate certificate, VerifiedStatement[] statements)
     {

@@ -16,10 +16,9 @@ public enum EvidenceKind : byte
 }
 
 /// <summary>An encoded batch statement and its publisher's signature, not yet verified.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SignedStatement(ReadOnlyMemory<byte> Bytes, Signature Signature)
 {
-    public static SignedStatement From(VerifiedStatement statement)
+    internal static SignedStatement From(VerifiedStatement statement)
     {
         ArgumentNullException.ThrowIfNull(statement);
         return new SignedStatement(statement.Statement.Bytes, statement.Signature);
@@ -33,8 +32,7 @@ public sealed record SignedStatement(ReadOnlyMemory<byte> Bytes, Signature Signa
 /// disputed slot as its predecessor. The chain is empty if the acknowledged slot is the disputed one. Hashes link the
 /// statements, so they need no signatures.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record AckWithChain(AckBundle Ack, IReadOnlyList<ReadOnlyMemory<byte>> Chain);
+internal sealed record AckWithChain(AckBundle Ack, IReadOnlyList<ReadOnlyMemory<byte>> Chain);
 
 /// <summary>
 /// Two conflicting signatures that prove a publisher or witness faulty. It is unverified until an
@@ -71,8 +69,7 @@ public abstract record Evidence(EvidenceKind Kind)
 }
 
 /// <summary>Evidence that a publisher signed two different batches for one slot.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PublisherEquivocation(SignedStatement First, SignedStatement Second) : Evidence(EvidenceKind.PublisherEquivocation)
+internal sealed record PublisherEquivocation(SignedStatement First, SignedStatement Second) : Evidence(EvidenceKind.PublisherEquivocation)
 {
     public override byte[] Encode()
     {
@@ -101,8 +98,7 @@ public sealed record PublisherEquivocation(SignedStatement First, SignedStatemen
 }
 
 /// <summary>Evidence that a witness acknowledged two different batches for one slot.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record WitnessEquivocation(AckWithChain First, AckWithChain Second) : Evidence(EvidenceKind.WitnessEquivocation)
+internal sealed record WitnessEquivocation(AckWithChain First, AckWithChain Second) : Evidence(EvidenceKind.WitnessEquivocation)
 {
     /// <summary>The first byte of evidence that begins with <see cref="Changes"/>.</summary>
     internal const byte WithChanges = 3;

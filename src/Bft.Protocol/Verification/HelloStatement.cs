@@ -10,8 +10,7 @@ namespace Bft.Protocol.Verification;
 /// <param name="Witness">The witness spoken to.</param>
 /// <param name="Pin">SHA-256 of the public key info of the TLS certificate that the client saw; zeros on a connection without TLS.</param>
 /// <param name="Nonce">32 bytes that the witness drew for this connection; good once.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct HelloStatement(ClusterId Cluster, PublicKey Client, WitnessIndex Witness, Digest Pin, Digest Nonce)
+internal readonly record struct HelloStatement(ClusterId Cluster, PublicKey Client, WitnessIndex Witness, Digest Pin, Digest Nonce)
 {
     /// <summary>Length of the bytes signed.</summary>
     public const int Length = StatementTag.Length + Digest.Length + PublicKey.Length + 1 + Digest.Length + Digest.Length;

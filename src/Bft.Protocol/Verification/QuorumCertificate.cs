@@ -6,8 +6,7 @@ using Bft.Protocol.Model;
 namespace Bft.Protocol.Verification;
 
 /// <summary>One witness's signed acknowledgement within a certificate.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record CertificateEntry(
+internal sealed record CertificateEntry(
     WitnessIndex Witness, Sequence Base, int LeafIndex, IReadOnlyList<Digest> Path, Run Run, Mark Mark, int LeafCount, Signature Signature)
 {
     public static CertificateEntry From(VerifiedAck ack)
@@ -27,7 +26,6 @@ public sealed record CertificateEntry(
 /// An acknowledgement also vouches for earlier batches of the stream, so a certificate covers every slot from
 /// <see cref="Base"/> to its own.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class QuorumCertificate
 {
     private const byte Version = 1;
@@ -45,7 +43,7 @@ public sealed class QuorumCertificate
     /// <param name="batch">The batch that every entry acks.</param>
     /// <param name="epoch">The epoch of every entry.</param>
     /// <param name="entries">In the order of their witnesses.</param>
-    public QuorumCertificate(BatchRef batch, Epoch epoch, IReadOnlyList<CertificateEntry> entries)
+    internal QuorumCertificate(BatchRef batch, Epoch epoch, IReadOnlyList<CertificateEntry> entries)
         : this(batch, epoch, entries, null)
     {
     }
@@ -64,7 +62,7 @@ public sealed class QuorumCertificate
     public Epoch Epoch { get; }
 
     /// <summary>In the order of their witnesses.</summary>
-    public IReadOnlyList<CertificateEntry> Entries => _entries ?? EntriesOf(Bytes.Span);
+    internal IReadOnlyList<CertificateEntry> Entries => _entries ?? EntriesOf(Bytes.Span);
 
     /// <summary>The lowest slot covered.</summary>
     public Sequence Base { get; }
@@ -186,7 +184,7 @@ public sealed class VerifiedCertificate
     public bool Covers(Sequence sequence) => Certificate.Covers(sequence);
 
     /// <summary>The ack of this witness that it carries; null when it carries none.</summary>
-    public VerifiedAck? AckOf(WitnessIndex witness, Committee committee)
+    internal VerifiedAck? AckOf(WitnessIndex witness, Committee committee)
     {
         ArgumentNullException.ThrowIfNull(committee);
         if (Certificate.Entries.FirstOrDefault(entry => entry.Witness == witness) is not { } entry)

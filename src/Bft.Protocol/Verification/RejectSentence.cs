@@ -1,7 +1,7 @@
 namespace Bft.Protocol.Verification;
 
 /// <summary>Describes a <see cref="RejectReason"/> in words.</summary>
-public static class RejectSentence
+internal static class RejectSentence
 {
     /// <summary>
     /// Returns a lower-case clause without a full stop, to follow text such as "The receipt is invalid: ".

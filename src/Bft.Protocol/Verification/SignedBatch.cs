@@ -7,5 +7,4 @@ namespace Bft.Protocol.Verification;
 /// <param name="Signature">Claimed to be the publisher's, over <paramref name="Statement"/>.</param>
 /// <param name="Body">The chunks, the table first. Empty where only the statement travels.</param>
 /// <param name="BodyOwner">Whom to give the body's memory back to; null when the garbage collector is enough.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record SignedBatch(ReadOnlyMemory<byte> Statement, Signature Signature, ReadOnlyMemory<byte> Body, IDisposable? BodyOwner = null);
+internal sealed record SignedBatch(ReadOnlyMemory<byte> Statement, Signature Signature, ReadOnlyMemory<byte> Body, IDisposable? BodyOwner = null);

@@ -1,8 +1,7 @@
 namespace Bft.Protocol.Verification;
 
 /// <summary>What a signature covers begins with one of these: 15 ASCII bytes, zero-padded, and a version. A signature for one kind is none for another.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class StatementTag
+internal static class StatementTag
 {
     /// <summary>Length in bytes, the version byte included.</summary>
     public const int Length = 16;

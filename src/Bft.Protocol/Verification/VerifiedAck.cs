@@ -5,8 +5,7 @@ using Bft.Protocol.Model;
 namespace Bft.Protocol.Verification;
 
 /// <summary>An ack root whose signature was verified.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class VerifiedAckRoot
+internal sealed class VerifiedAckRoot
 {
     internal VerifiedAckRoot(AckRootStatement statement, Signature signature)
     {
@@ -20,8 +19,7 @@ public sealed class VerifiedAckRoot
 }
 
 /// <summary>An ack whose path leads to a verified root. Only <see cref="AckVerifier"/> and a witness's own signing make one.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class VerifiedAck
+internal sealed class VerifiedAck
 {
     internal VerifiedAck(VerifiedAckRoot root, AckLeaf leaf)
     {

@@ -5,8 +5,7 @@ using Bft.Protocol.Model;
 namespace Bft.Protocol.Verification;
 
 /// <summary>A batch statement that has a valid publisher signature or is covered by a valid certificate.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class VerifiedStatement
+internal sealed class VerifiedStatement
 {
     internal VerifiedStatement(BatchStatement statement, Signature signature, bool isSigned)
     {
@@ -37,8 +36,7 @@ public sealed class VerifiedStatement
 /// The body's memory belongs to whoever holds the batch, and moves with it. The witness core never reads it, so a host may give it
 /// back (<see cref="BodyOwner"/>) once the batch is durable, or at once when it was neither recorded nor held (W4).
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class VerifiedBatch
+internal sealed class VerifiedBatch
 {
     internal VerifiedBatch(VerifiedStatement statement, ReadOnlyMemory<byte> body, IDisposable? bodyOwner)
     {

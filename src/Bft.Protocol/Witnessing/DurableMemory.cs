@@ -4,8 +4,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>What a witness remembers over a restart: the records of its journal rebuild it (W9), and a checkpoint holds it (S2).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class DurableMemory
+internal sealed class DurableMemory
 {
     private readonly KnownStreams _streams;
     private readonly Incarnations _incarnations;

@@ -1,8 +1,7 @@
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>Why an input changed nothing. For counters and traces, never sent.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum IgnoreReason
+internal enum IgnoreReason
 {
     /// <summary>The ack waits for its record; it leaves by itself when that is durable (W1).</summary>
     NotDurableYet,

@@ -6,14 +6,12 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Witnessing;
 
 /// <summary>Acks in one stream, for its publisher.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PublisherAcks(StreamHeader Stream, AckBundle Bundle);
+internal sealed record PublisherAcks(StreamHeader Stream, AckBundle Bundle);
 
 /// <summary>A refusal for the publisher that signed the batch.</summary>
 /// <param name="Stream">The batch's.</param>
 /// <param name="Refusal">What the publisher is told.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PublisherRefusal(StreamHeader Stream, Refusal Refusal)
+internal sealed record PublisherRefusal(StreamHeader Stream, Refusal Refusal)
 {
     /// <summary>W11: stored tips of live incarnations, whose originals the host reads and shows too, before the others. <value>Default: none.</value></summary>
     public IReadOnlyList<BatchRef> LiveTips { get; init; } = [];
@@ -23,12 +21,10 @@ public sealed record PublisherRefusal(StreamHeader Stream, Refusal Refusal)
 /// <param name="Header">The stream.</param>
 /// <param name="From">The lowest slot that is new.</param>
 /// <param name="Certificate">The new tip's.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StoredTip(StreamHeader Header, Sequence From, VerifiedCertificate Certificate);
+internal sealed record StoredTip(StreamHeader Header, Sequence From, VerifiedCertificate Certificate);
 
 /// <summary>A publisher sent a batch for a slot at or below the stored tip. The host reads that slot's statement and certificate and either answers with them (W2) or, when the digests differ, calls <c>OnStoredConflict</c> (W3).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StoredSlotOffer(VerifiedStatement Offered);
+internal sealed record StoredSlotOffer(VerifiedStatement Offered);
 
 /// <summary>Ask a peer for the certified batches of a stream from a slot on; or (W6) for one batch that it acked, certified or not.</summary>
 /// <param name="Stream">Which stream.</param>
@@ -36,8 +32,7 @@ public sealed record StoredSlotOffer(VerifiedStatement Offered);
 /// <param name="Peer">Whom to ask.</param>
 /// <param name="Batch">The digest of the one batch wanted; null for all that is certified.</param>
 /// <param name="Id">Tells it from others of this run.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record FetchOrder(StreamId Stream, Sequence From, WitnessIndex Peer, Digest? Batch = null, int Id = 0)
+internal sealed record FetchOrder(StreamId Stream, Sequence From, WitnessIndex Peer, Digest? Batch = null, int Id = 0)
 {
     /// <summary>No further than this. What is certified while the fetch runs mostly comes by itself, and would come twice.</summary>
     public Sequence To { get; init; } = new(Sequence.MaxValue);
@@ -56,27 +51,23 @@ public sealed record FetchOrder(StreamId Stream, Sequence From, WitnessIndex Pee
 }
 
 /// <summary>A stored tip for one peer, or (null) for all; the host reads its certificate.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PeerTip(WitnessIndex? Peer, BatchRef Tip);
+internal sealed record PeerTip(WitnessIndex? Peer, BatchRef Tip);
 
 /// <summary>C2: a certificate leads down to another batch than the one in the slot of the stored tip. The host reads the tip's certificate and calls <c>OnTipFork</c>.</summary>
 /// <param name="Tip">The stored tip.</param>
 /// <param name="Other">The certificate.</param>
 /// <param name="Chain">Its statements, from its own down to the one above the tip's slot.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record TipFork(BatchRef Tip, VerifiedCertificate Other, IReadOnlyList<VerifiedStatement> Chain);
+internal sealed record TipFork(BatchRef Tip, VerifiedCertificate Other, IReadOnlyList<VerifiedStatement> Chain);
 
 /// <summary>W9: for a peer, what I hold of it.</summary>
 /// <param name="Peer">Whom it is for and about.</param>
 /// <param name="Bundle">Its last root that I verified; null when there is none.</param>
 /// <param name="Asks">My run, while I ask for the like.</param>
 /// <param name="Answers">The peer's run in which it asked.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PeerRecall(WitnessIndex Peer, AckBundle? Bundle, Run? Asks, Run? Answers);
+internal sealed record PeerRecall(WitnessIndex Peer, AckBundle? Bundle, Run? Asks, Run? Answers);
 
 /// <summary>W8: digests over all stored tips, and over the keys that there is evidence about.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record PeerHeartbeat(Digest Tips, Digest Offenders);
+internal sealed record PeerHeartbeat(Digest Tips, Digest Offenders);
 
 /// <summary>What inputs made a witness decide. The host owns it, performs it and clears it.</summary>
 /// <remarks>
@@ -84,8 +75,7 @@ public sealed record PeerHeartbeat(Digest Tips, Digest Offenders);
 /// tell the role (<c>OnSealed</c>), flush, tell it again (<c>OnDurable</c>). Acks, refusals that reveal an ack, and stored tips come out only after the
 /// <c>OnDurable</c> of their records: what is in those lists may leave at once. A witness that forgot an ack it had sent would be Byzantine.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class WitnessEffects
+internal sealed class WitnessEffects
 {
     /// <summary>To be made durable, in order.</summary>
     public List<WitnessRecord> Records { get; } = [];

@@ -2,8 +2,7 @@ namespace Bft.Storage;
 
 /// <summary>The right to use a directory, held by one process at a time: a file lock, so a process that dies in any way gives it back.</summary>
 /// <remarks>Two processes on one journal would sign for one slot twice (P2, W1).</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class DirectoryLock : IDisposable
+internal sealed class DirectoryLock : IDisposable
 {
     internal const string FileName = "lock";
     private readonly IFileLock _lock;

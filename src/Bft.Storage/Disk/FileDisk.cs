@@ -1,8 +1,7 @@
 namespace Bft.Storage;
 
 /// <summary>A directory of the real file system.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class FileDisk : IDisk
+internal sealed class FileDisk : IDisk
 {
     private readonly IPlatform _platform = Platform.Current;
 

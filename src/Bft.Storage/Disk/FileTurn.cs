@@ -8,8 +8,7 @@ namespace Bft.Storage;
 /// nobody up, and readers share a turn. The portable implementation opens the file exclusively instead: it waits while
 /// any other .NET program has the file open (on Windows, any program), and keeps those out during its turn.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class FileTurn
+internal static class FileTurn
 {
     /// <summary>There is no queue, so a caller that tried less often would rarely find the file free.</summary>
     private const int RetryMs = 2;

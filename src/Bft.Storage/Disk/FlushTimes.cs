@@ -1,8 +1,7 @@
 namespace Bft.Storage;
 
 /// <summary>How long flushes of files (fdatasync) took since the process began: what says first that a disk is too slow. Thread-safe.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class FlushTimes
+internal sealed class FlushTimes
 {
     private readonly long[] _counts = new long[BoundMs.Count + 1];
     private long _ticks;

@@ -6,8 +6,7 @@ namespace Bft.Storage;
 /// another name, after <see cref="FlushDirectory"/>. Every member throws <see cref="DiskException"/> and no other exception for what the disk refuses.
 /// Different threads may use the directory and different files at once; a file takes reads at any time, and one writer.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IDisk
+internal interface IDisk
 {
     /// <summary>The names of the files in the directory, in ordinal order.</summary>
     IReadOnlyList<string> List();
@@ -31,8 +30,7 @@ public interface IDisk
 }
 
 /// <summary>An open file of an <see cref="IDisk"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IDiskFile : IDisposable
+internal interface IDiskFile : IDisposable
 {
     /// <value>Bytes from the start to the last one written or left by <see cref="Truncate"/>.</value>
     long Length { get; }

@@ -1,8 +1,7 @@
 namespace Bft.Storage;
 
 /// <summary>Takes a journal's records when it is opened, in the order in which they were appended.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IJournalReplay
+internal interface IJournalReplay
 {
     /// <param name="mark">The commit that the record is part of.</param>
     /// <param name="kind">As appended.</param>

@@ -11,8 +11,7 @@ namespace Bft.Storage;
 /// <see cref="Read(JournalPosition, Span{byte})"/>, which any number of threads may call at any time. It starts no thread itself.</para>
 /// <para>A disk that refuses a write or flush poisons the journal (<see cref="JournalPoisonedException"/>); reading goes on.</para>
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Journal : IDisposable
+internal sealed class Journal : IDisposable
 {
     private readonly IDisk _disk;
     private readonly JournalId _id;

@@ -1,8 +1,7 @@
 namespace Bft.Storage;
 
 /// <summary>One group commit: sealed, then performed on any thread or at any virtual time, then handed back to <see cref="Journal.OnDurable"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class JournalCommit
+internal sealed class JournalCommit
 {
     private readonly Journal _journal;
     private int _isTaken;

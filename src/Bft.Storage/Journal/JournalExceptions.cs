@@ -10,7 +10,7 @@ public sealed class JournalDamageException(string file, long offset, string reas
     /// <summary>A record that is sound by its checksum, and is not what its owner writes.</summary>
     /// <param name="at">Its body's place.</param>
     /// <param name="reason">A sentence.</param>
-    public JournalDamageException(JournalPosition at, string reason)
+    internal JournalDamageException(JournalPosition at, string reason)
         : this(SegmentName.Of(at.Segment), at.Offset, reason)
     {
     }
@@ -26,8 +26,7 @@ public sealed class JournalDamageException(string file, long offset, string reas
 /// Thrown by <see cref="IJournalReplay.OnRecord"/> before it took anything of a checkpoint: something that the checkpoint names is lost. The journal then replays all from its
 /// first commit on, if it still has all; if not, that is damage.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class CheckpointLostException(string file, long offset, string reason) : BftException(reason)
+internal sealed class CheckpointLostException(string file, long offset, string reason) : BftException(reason)
 {
     public string File { get; } = file;
 
@@ -38,8 +37,7 @@ public sealed class CheckpointLostException(string file, long offset, string rea
 }
 
 /// <summary>A file is sound but not this journal's: another journal's id, or a format that this version does not read.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class JournalMismatchException(string file, string reason) : BftException($"The journal file {file} cannot be used: {reason}")
+internal sealed class JournalMismatchException(string file, string reason) : BftException($"The journal file {file} cannot be used: {reason}")
 {
     public string File { get; } = file;
 }
@@ -48,6 +46,5 @@ public sealed class JournalMismatchException(string file, string reason) : BftEx
 /// A write or flush failed, so the journal takes nothing more. A second flush that succeeds proves nothing: the system marks pages that it
 /// failed to write as clean. Start anew; opening rewrites what is in doubt.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class JournalPoisonedException(Exception cause)
+internal sealed class JournalPoisonedException(Exception cause)
     : BftException($"The journal takes no more records, because a write failed earlier: {cause.Message}", cause);

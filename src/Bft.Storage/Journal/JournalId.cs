@@ -3,8 +3,7 @@ using System.Buffers.Binary;
 namespace Bft.Storage;
 
 /// <summary>Tells one journal directory's files from every other's. Random, and never shown to anybody: whoever knew it could write blocks into a body.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct JournalId(UInt128 Value)
+internal readonly record struct JournalId(UInt128 Value)
 {
     public const int Bytes = 16;
 

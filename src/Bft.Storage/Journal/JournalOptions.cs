@@ -1,8 +1,7 @@
 namespace Bft.Storage;
 
 /// <summary>How a journal is created and laid out.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record JournalOptions
+internal sealed record JournalOptions
 {
     public const int OpenSegmentsByDefault = 128;
 

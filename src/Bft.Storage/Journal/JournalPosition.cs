@@ -5,5 +5,4 @@ namespace Bft.Storage;
 /// <param name="Offset">Byte offset in the segment's file.</param>
 /// <param name="Length">Bytes.</param>
 /// <param name="Checksum">CRC-32C of the body.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct JournalPosition(long Segment, long Offset, int Length, uint Checksum);
+internal readonly record struct JournalPosition(long Segment, long Offset, int Length, uint Checksum);

@@ -1,7 +1,6 @@
 namespace Bft.Storage;
 
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum JournalReadStatus
+internal enum JournalReadStatus
 {
     /// <summary>The bytes are those that were appended.</summary>
     Ok,
@@ -21,8 +20,7 @@ public enum JournalReadStatus
 /// <param name="File">The damaged file's name, else null.</param>
 /// <param name="Offset">Where in it the body begins.</param>
 /// <param name="Reason">What is wrong, for an operator, else null.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct JournalRead(JournalReadStatus Status, string? File = null, long Offset = 0, string? Reason = null)
+internal readonly record struct JournalRead(JournalReadStatus Status, string? File = null, long Offset = 0, string? Reason = null)
 {
     public bool IsOk => Status == JournalReadStatus.Ok;
 }

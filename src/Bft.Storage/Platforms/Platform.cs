@@ -7,8 +7,7 @@ namespace Bft.Storage;
 /// Linux uses the Linux implementation, and every other system uses the portable one. The environment variable
 /// <c>BFT_PLATFORM=portable</c> selects the portable one for clients on Linux too, so that it can be tested there.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Platform
+internal static class Platform
 {
     private static readonly bool IsPortableRequested =
         Environment.GetEnvironmentVariable("BFT_PLATFORM") == "portable";

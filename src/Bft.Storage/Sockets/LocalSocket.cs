@@ -5,8 +5,7 @@ namespace Bft.Storage;
 /// <summary>A Unix socket as those see it who dial it, if it is on their host. Thread-safe.</summary>
 /// <param name="path">From the root on.</param>
 /// <param name="passOver">Told, once for each such socket and cause, why it is there and is not dialled.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class LocalSocket(string path, Action<string> passOver)
+internal sealed class LocalSocket(string path, Action<string> passOver)
 {
     /// <summary>A file this young may belong to a process that is about to listen.</summary>
     private static readonly TimeSpan Youth = TimeSpan.FromSeconds(2);

@@ -11,8 +11,7 @@ namespace Bft.Storage;
 /// of his own in its stead could read the owner's TLS key too (see 'Unix sockets' in docs/design/security.md).
 /// </remarks>
 [SupportedOSPlatform("linux")]
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class SocketPlace
+internal static class SocketPlace
 {
     private const uint Root = 0;
     private const int WriteOfOthers = 0x12; // 0022

@@ -6,8 +6,7 @@ namespace Bft.Wire.Frames;
 
 /// <summary>Acks of one witness (W7).</summary>
 /// <param name="Bundle">The bytes of an <see cref="AckBundle"/>.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record AcksFrame(ReadOnlyMemory<byte> Bundle) : IPublishReply, IExchangeRequest
+internal sealed record AcksFrame(ReadOnlyMemory<byte> Bundle) : IPublishReply, IExchangeRequest
 {
     FrameKind IFrame.Kind => FrameKind.Acks;
 
@@ -21,8 +20,7 @@ public sealed record AcksFrame(ReadOnlyMemory<byte> Bundle) : IPublishReply, IEx
 
 /// <summary>Proof of a fault (W10).</summary>
 /// <param name="Proof">The bytes of an <see cref="Evidence"/>.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record EvidenceFrame(ReadOnlyMemory<byte> Proof) : IExchangeRequest, IEvidenceReply
+internal sealed record EvidenceFrame(ReadOnlyMemory<byte> Proof) : IExchangeRequest, IEvidenceReply
 {
     FrameKind IFrame.Kind => FrameKind.Evidence;
 

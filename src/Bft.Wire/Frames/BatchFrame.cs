@@ -8,8 +8,7 @@ namespace Bft.Wire.Frames;
 
 /// <summary>A batch with its body (P3, W6).</summary>
 /// <param name="Batch">Received: its body is a copy in a <see cref="PooledBuffer"/>, which is its <see cref="SignedBatch.BodyOwner"/>.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record BatchFrame(SignedBatch Batch) : IPublishRequest, IFetchReply
+internal sealed record BatchFrame(SignedBatch Batch) : IPublishRequest, IFetchReply
 {
     /// <summary>P5: a hand-over that travels with the batch. It means the same as that frame just before this one.</summary>
     internal CertifiedFrame? HandOver { get; init; }

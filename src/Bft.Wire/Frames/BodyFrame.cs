@@ -8,8 +8,7 @@ namespace Bft.Wire.Frames;
 /// <param name="Slot">Which batch's.</param>
 /// <param name="Body">Received: a copy in a <see cref="PooledBuffer"/>, which is the owner.</param>
 /// <param name="BodyOwner">Whom to give the body's memory back to; null when the garbage collector is enough.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record BodyFrame(Slot Slot, ReadOnlyMemory<byte> Body, IDisposable? BodyOwner = null) : IPublishReply, ISubscribeReply, IFetchReply
+internal sealed record BodyFrame(Slot Slot, ReadOnlyMemory<byte> Body, IDisposable? BodyOwner = null) : IPublishReply, ISubscribeReply, IFetchReply
 {
     /// <summary>Whether <see cref="Body"/> is a <see cref="Bft.Protocol.Bodies.BodySelection"/> for the call's subjects.</summary>
     public bool IsSelection { get; init; }

@@ -7,8 +7,7 @@ namespace Bft.Wire.Frames;
 /// <summary>A certificate and statements that it covers: handed over (P5, R5), the answer for a covered slot (W2), or a range to read (S1).</summary>
 /// <param name="Certificate">The bytes of a <see cref="QuorumCertificate"/>.</param>
 /// <param name="Statements">Of consecutive slots, in ascending order, the last one the certificate's own. None where the other side is expected to have them.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record CertifiedFrame(ReadOnlyMemory<byte> Certificate, IReadOnlyList<SignedStatement> Statements)
+internal sealed record CertifiedFrame(ReadOnlyMemory<byte> Certificate, IReadOnlyList<SignedStatement> Statements)
     : IPublishRequest, IPublishReply, ISubscribeReply, IFetchReply
 {
     FrameKind IFrame.Kind => FrameKind.Certified;
@@ -29,8 +28,7 @@ public sealed record CertifiedFrame(ReadOnlyMemory<byte> Certificate, IReadOnlyL
 
 /// <summary>The highest slot of a stream that the sender has stored without a gap (W7, W8).</summary>
 /// <param name="Certificate">The bytes of the tip's <see cref="QuorumCertificate"/>.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record TipFrame(ReadOnlyMemory<byte> Certificate) : IPublishReply, ISubscribeReply, IExchangeRequest
+internal sealed record TipFrame(ReadOnlyMemory<byte> Certificate) : IPublishReply, ISubscribeReply, IExchangeRequest
 {
     FrameKind IFrame.Kind => FrameKind.Tip;
 

@@ -8,8 +8,7 @@ namespace Bft.Wire.Frames;
 
 /// <summary>A message about a change of committee.</summary>
 /// <param name="Message">The bytes of a <see cref="CommitteeMessage"/>.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record CommitteeFrame(ReadOnlyMemory<byte> Message) : IPublishRequest, IPublishReply, IStatusRequest, IStatusReply, IExchangeRequest
+internal sealed record CommitteeFrame(ReadOnlyMemory<byte> Message) : IPublishRequest, IPublishReply, IStatusRequest, IStatusReply, IExchangeRequest
 {
     private const int LengthMax = 4 * 1024 * 1024;
     private const int ExtensionLengthMax = 64 * 1024;

@@ -5,8 +5,7 @@ using Bft.Wire.Encoding;
 namespace Bft.Wire.Frames;
 
 /// <summary>Why a witness ends a subscription. Numbers are the wire's.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum EndReason
+internal enum EndReason
 {
     Unspecified = 0,
 
@@ -38,8 +37,7 @@ public enum EndReason
 /// <summary>The last frame of a subscription that the witness ends: none ends silently.</summary>
 /// <param name="Reason">Why.</param>
 /// <param name="Text">For people; cut at <see cref="FrameLimits.TextBytesMax"/> when it is sent.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record EndFrame(EndReason Reason, string Text = "") : ISubscribeReply
+internal sealed record EndFrame(EndReason Reason, string Text = "") : ISubscribeReply
 {
     FrameKind IFrame.Kind => FrameKind.End;
 
@@ -66,8 +64,7 @@ public sealed record EndFrame(EndReason Reason, string Text = "") : ISubscribeRe
 /// <summary>The lowest slot of a stream whose body is still kept (R4, S2, S3).</summary>
 /// <param name="Slot">The floor.</param>
 /// <param name="Certificate">The bytes of a certificate at or above the slot before the floor; the floor counts with it only.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record FloorFrame(Slot Slot, ReadOnlyMemory<byte> Certificate) : ISubscribeReply, IFetchReply
+internal sealed record FloorFrame(Slot Slot, ReadOnlyMemory<byte> Certificate) : ISubscribeReply, IFetchReply
 {
     FrameKind IFrame.Kind => FrameKind.Floor;
 

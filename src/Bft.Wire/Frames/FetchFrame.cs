@@ -13,8 +13,7 @@ namespace Bft.Wire.Frames;
 /// False asks for certificates and statements only. With a digest, it lets the original stand in for a batch whose body is gone (E6).
 /// </param>
 /// <param name="Batch">W6, among witnesses: the digest of the one batch wanted, in the first slot, certified or not; null for all that is certified.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record FetchFrame(StreamId Stream, Sequence From, Sequence To, bool WithBodies, Digest? Batch = null) : IPublishRequest, IPublishReply, IFetchRequest
+internal sealed record FetchFrame(StreamId Stream, Sequence From, Sequence To, bool WithBodies, Digest? Batch = null) : IPublishRequest, IPublishReply, IFetchRequest
 {
     FrameKind IFrame.Kind => FrameKind.Fetch;
 
@@ -56,8 +55,7 @@ public sealed record FetchFrame(StreamId Stream, Sequence From, Sequence To, boo
 /// <param name="Stream">Which stream.</param>
 /// <param name="Highest">The highest slot served; null when none was.</param>
 /// <param name="IsUnknownStream">The witness has nothing of this stream.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record FetchedFrame(StreamId Stream, Sequence? Highest, bool IsUnknownStream = false) : IFetchReply
+internal sealed record FetchedFrame(StreamId Stream, Sequence? Highest, bool IsUnknownStream = false) : IFetchReply
 {
     FrameKind IFrame.Kind => FrameKind.Fetched;
 

@@ -4,8 +4,7 @@ using Bft.Wire.Encoding;
 namespace Bft.Wire.Frames;
 
 /// <summary>One message of a call. Which frames may stand in which message the interfaces below say.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IFrame
+internal interface IFrame
 {
     internal FrameKind Kind { get; }
 
@@ -13,84 +12,67 @@ public interface IFrame
 }
 
 /// <summary>What is asked by Info: <see cref="EmptyFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IInfoRequest : IFrame;
+internal interface IInfoRequest : IFrame;
 
 /// <summary>What Info answers: <see cref="InfoFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IInfoReply : IFrame;
+internal interface IInfoReply : IFrame;
 
 /// <summary>What a publisher sends: <see cref="HelloFrame"/>, <see cref="BatchFrame"/>, <see cref="CertifiedFrame"/>, <see cref="InquiryFrame"/>,
 /// <see cref="FetchFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IPublishRequest : IFrame;
+internal interface IPublishRequest : IFrame;
 
 /// <summary>
 /// What a publisher gets: <see cref="ChallengeFrame"/>, <see cref="WelcomeFrame"/>, <see cref="CertifiedFrame"/>, <see cref="AcksFrame"/>, <see cref="TipFrame"/>,
 /// <see cref="RefusalFrame"/>, <see cref="HeartbeatFrame"/>, <see cref="FetchFrame"/>, <see cref="StandingFrame"/>, <see cref="BodyFrame"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IPublishReply : IFrame;
+internal interface IPublishReply : IFrame;
 
 /// <summary>What a receiver sends: <see cref="HelloFrame"/>, then one <see cref="StartFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface ISubscribeRequest : IFrame;
+internal interface ISubscribeRequest : IFrame;
 
 /// <summary>
 /// What a receiver gets: <see cref="ChallengeFrame"/>, <see cref="WelcomeFrame"/>, <see cref="CertifiedFrame"/>, <see cref="TipFrame"/>, <see cref="BodyFrame"/>,
 /// <see cref="HeartbeatFrame"/>, <see cref="FloorFrame"/>, <see cref="EndFrame"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface ISubscribeReply : IFrame;
+internal interface ISubscribeReply : IFrame;
 
 /// <summary>What is sent to fetch: <see cref="HelloFrame"/>, <see cref="FetchFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IFetchRequest : IFrame;
+internal interface IFetchRequest : IFrame;
 
 /// <summary>
 /// What a fetch gets: <see cref="ChallengeFrame"/>, <see cref="WelcomeFrame"/>, <see cref="CertifiedFrame"/>, <see cref="BodyFrame"/>, <see cref="FetchedFrame"/>, <see cref="FloorFrame"/>,
 /// <see cref="BatchFrame"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IFetchReply : IFrame;
+internal interface IFetchReply : IFrame;
 
 /// <summary>What is sent for evidence: <see cref="HelloFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IEvidenceRequest : IFrame;
+internal interface IEvidenceRequest : IFrame;
 
 /// <summary>What an evidence call gets: <see cref="ChallengeFrame"/>, <see cref="WelcomeFrame"/>, <see cref="EvidenceFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IEvidenceReply : IFrame;
+internal interface IEvidenceReply : IFrame;
 
 /// <summary>What is sent for a status: <see cref="HelloFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IStatusRequest : IFrame;
+internal interface IStatusRequest : IFrame;
 
 /// <summary>What a status call gets: <see cref="ChallengeFrame"/>, <see cref="WelcomeFrame"/>, <see cref="StatusFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IStatusReply : IFrame;
+internal interface IStatusReply : IFrame;
 
 /// <summary>
 /// What a witness tells another: <see cref="HelloFrame"/>, <see cref="AcksFrame"/>, <see cref="TipFrame"/>, <see cref="HeartbeatFrame"/>, <see cref="EvidenceFrame"/>, <see cref="RecallFrame"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IExchangeRequest : IFrame;
+internal interface IExchangeRequest : IFrame;
 
 /// <summary>What the other witness answers: <see cref="ChallengeFrame"/>, <see cref="WelcomeFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IExchangeReply : IFrame;
+internal interface IExchangeReply : IFrame;
 
 /// <summary>What is sent for a listing: <see cref="HelloFrame"/>, then one <see cref="QueryFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IListRequest : IFrame;
+internal interface IListRequest : IFrame;
 
 /// <summary>What a list call gets: <see cref="ChallengeFrame"/>, <see cref="WelcomeFrame"/>, <see cref="ListingFrame"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IListReply : IFrame;
+internal interface IListReply : IFrame;
 
 /// <summary>The message had no frame that this version knows, or none that belongs there: ignore it. Written, it is an empty message.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record EmptyFrame
+internal sealed record EmptyFrame
     : IInfoRequest, IInfoReply, IPublishRequest, IPublishReply, ISubscribeRequest, ISubscribeReply, IFetchRequest, IFetchReply, IEvidenceRequest, IEvidenceReply,
       IStatusRequest, IStatusReply, IExchangeRequest, IExchangeReply, IListRequest, IListReply
 {
@@ -109,8 +91,7 @@ public sealed record EmptyFrame
 
 /// <summary>The bytes were no message. A value, because the sender's misdeed is an input; whoever reads it ends the call.</summary>
 /// <param name="Reason">Why.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record MalformedFrame(RejectReason Reason)
+internal sealed record MalformedFrame(RejectReason Reason)
     : IInfoRequest, IInfoReply, IPublishRequest, IPublishReply, ISubscribeRequest, ISubscribeReply, IFetchRequest, IFetchReply, IEvidenceRequest, IEvidenceReply,
       IStatusRequest, IStatusReply, IExchangeRequest, IExchangeReply, IListRequest, IListReply
 {

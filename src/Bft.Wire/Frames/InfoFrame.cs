@@ -14,8 +14,7 @@ namespace Bft.Wire.Frames;
 /// <param name="Epoch">The current epoch.</param>
 /// <param name="Software">Name and version.</param>
 /// <param name="Limits">The cluster's; not checked.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record InfoFrame(ClusterId Cluster, WitnessIndex Witness, PublicKey WitnessKey, Epoch Epoch, string Software, ClusterLimits Limits) : IInfoReply
+internal sealed record InfoFrame(ClusterId Cluster, WitnessIndex Witness, PublicKey WitnessKey, Epoch Epoch, string Software, ClusterLimits Limits) : IInfoReply
 {
     FrameKind IFrame.Kind => FrameKind.Info;
 

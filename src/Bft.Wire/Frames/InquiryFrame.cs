@@ -6,8 +6,7 @@ using Bft.Wire.Encoding;
 namespace Bft.Wire.Frames;
 
 /// <summary>Asks what the witness holds of my live incarnations in a topic; before the first signature of a start (P7).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record InquiryFrame(Topic Topic) : IPublishRequest
+internal sealed record InquiryFrame(Topic Topic) : IPublishRequest
 {
     FrameKind IFrame.Kind => FrameKind.Inquiry;
 
@@ -38,8 +37,7 @@ public sealed record InquiryFrame(Topic Topic) : IPublishRequest
 /// <param name="Topic">The one asked about.</param>
 /// <param name="Certificates">The bytes of certificates of the publisher's streams there.</param>
 /// <param name="Originals">The publisher's, from the certificates' own batches up: by stream, then ascending, each chain back to a covered slot or to 0.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StandingFrame(Topic Topic, IReadOnlyList<ReadOnlyMemory<byte>> Certificates, IReadOnlyList<SignedStatement> Originals) : IPublishReply
+internal sealed record StandingFrame(Topic Topic, IReadOnlyList<ReadOnlyMemory<byte>> Certificates, IReadOnlyList<SignedStatement> Originals) : IPublishReply
 {
     FrameKind IFrame.Kind => FrameKind.Standing;
 

@@ -15,8 +15,7 @@ namespace Bft.Wire.Frames;
 /// <param name="Bytes">The size of those batches.</param>
 /// <param name="AgeMs">The age of the newest batch.</param>
 /// <param name="IsEstimate">Whether the witness has not counted all messages yet.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct TopicFigures(
+internal readonly record struct TopicFigures(
     Topic Topic, long Publishers, long Streams, long Messages, long Bytes, long AgeMs, bool IsEstimate);
 
 /// <summary>What one witness claims about the part of a stream that a <see cref="QueryFrame"/> selects.</summary>
@@ -28,8 +27,7 @@ public readonly record struct TopicFigures(
 /// <param name="FirstAge">The age of its first batch: in milliseconds, or in ranges if ranges were asked for.</param>
 /// <param name="LastAge">The age of the stream's last batch, in the same unit.</param>
 /// <param name="IsEstimate">Whether the witness has not counted all messages yet.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct StreamFigures(
+internal readonly record struct StreamFigures(
     StreamId Stream, PublicKey Publisher, Sequence Start, Sequence End, long Messages, long FirstAge, long LastAge,
     bool IsEstimate)
 {
@@ -42,8 +40,7 @@ public readonly record struct StreamFigures(
 /// <param name="Streams">At most <see cref="FrameLimits.ListingEntriesMax"/> streams.</param>
 /// <param name="IsLast">Whether the answer is complete.</param>
 /// <param name="HasMoreTopics">Whether the query's limit has left out topics.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ListingFrame(
+internal sealed record ListingFrame(
     IReadOnlyList<TopicFigures> Topics, IReadOnlyList<StreamFigures> Streams, bool IsLast, bool HasMoreTopics = false)
     : IListReply
 {

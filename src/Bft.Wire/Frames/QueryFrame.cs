@@ -6,8 +6,7 @@ using Bft.Wire.Encoding;
 namespace Bft.Wire.Frames;
 
 /// <summary>Asks for a page of topics, or for the streams of one topic.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record QueryFrame : IListRequest
+internal sealed record QueryFrame : IListRequest
 {
     /// <summary>The topic whose streams are wanted, or null for a page of topics.</summary>
     public Topic? Topic { get; init; }

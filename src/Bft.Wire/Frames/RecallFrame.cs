@@ -9,8 +9,7 @@ namespace Bft.Wire.Frames;
 /// <param name="Bundle">The bytes of an <see cref="AckBundle"/> of the callee's; empty when the caller holds none.</param>
 /// <param name="Asks">The caller has begun this run, and asks for the like; null when it does not.</param>
 /// <param name="Answers">The callee asked in this run, and this is the answer; null when it is none.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record RecallFrame(ReadOnlyMemory<byte> Bundle, Run? Asks = null, Run? Answers = null) : IExchangeRequest
+internal sealed record RecallFrame(ReadOnlyMemory<byte> Bundle, Run? Asks = null, Run? Answers = null) : IExchangeRequest
 {
     FrameKind IFrame.Kind => FrameKind.Recall;
 

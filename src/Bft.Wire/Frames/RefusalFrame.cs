@@ -10,8 +10,7 @@ namespace Bft.Wire.Frames;
 /// <param name="Slot">The slot refused.</param>
 /// <param name="Reason">Why; a number that this version does not know is <see cref="RefusalReason.Unknown"/>.</param>
 /// <param name="Text">For people; cut at <see cref="FrameLimits.TextBytesMax"/> when it is sent.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record RefusalFrame(Slot Slot, RefusalReason Reason, string Text = "") : IPublishReply
+internal sealed record RefusalFrame(Slot Slot, RefusalReason Reason, string Text = "") : IPublishReply
 {
     /// <inheritdoc cref="Refusal.Original"/>
     public SignedStatement? Original { get; init; }

@@ -9,8 +9,7 @@ namespace Bft.Wire.Frames;
 /// <summary>Opens a session: the client's first message on each duplex call.</summary>
 /// <param name="Client">Who the client is.</param>
 /// <param name="Signature">Over the <see cref="Bft.Protocol.Verification.HelloStatement"/> with the nonce of the challenge.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record HelloFrame(PublicKey Client, Signature Signature) : IPublishRequest, ISubscribeRequest, IFetchRequest, IEvidenceRequest, IStatusRequest, IListRequest, IExchangeRequest
+internal sealed record HelloFrame(PublicKey Client, Signature Signature) : IPublishRequest, ISubscribeRequest, IFetchRequest, IEvidenceRequest, IStatusRequest, IListRequest, IExchangeRequest
 {
     /// <summary>The newest epoch that the caller knows.</summary>
     public Epoch Epoch { get; init; }
@@ -47,8 +46,7 @@ public sealed record HelloFrame(PublicKey Client, Signature Signature) : IPublis
 
 /// <summary>The server's first message on each duplex call.</summary>
 /// <param name="Nonce">32 random bytes, for this call only.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IListReply, IExchangeReply
+internal sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IListReply, IExchangeReply
 {
     /// <summary>The witness's cluster id, which only serves to explain a mismatch.</summary>
     public ClusterId? Cluster { get; init; }
@@ -91,8 +89,7 @@ public sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeRep
 }
 
 /// <summary>The session is open.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record WelcomeFrame : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IListReply, IExchangeReply
+internal sealed record WelcomeFrame : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IListReply, IExchangeReply
 {
     private WelcomeFrame()
     {

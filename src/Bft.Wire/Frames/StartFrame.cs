@@ -7,8 +7,7 @@ using Bft.Wire.Encoding;
 namespace Bft.Wire.Frames;
 
 /// <summary>Where a subscription begins. Numbers are the wire's.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum StartPosition
+internal enum StartPosition
 {
     /// <summary>Each stream from its floor.</summary>
     Earliest = 1,
@@ -25,8 +24,7 @@ public enum StartPosition
 /// <param name="From">Where to begin.</param>
 /// <param name="Cursors">For <see cref="StartPosition.Cursor"/>: the next slot wanted of each stream, at most <see cref="FrameLimits.CursorsMax"/>.</param>
 /// <param name="WithBodies">False: tips only (R4's other witnesses).</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record StartFrame(Topic Topic, StartPosition From, IReadOnlyList<Slot> Cursors, bool WithBodies) : ISubscribeRequest
+internal sealed record StartFrame(Topic Topic, StartPosition From, IReadOnlyList<Slot> Cursors, bool WithBodies) : ISubscribeRequest
 {
     /// <summary>The stream's field.</summary>
     internal const int CursorBytesMin = 2 + Digest.Length;

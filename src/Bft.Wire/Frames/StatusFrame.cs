@@ -36,8 +36,7 @@ public enum WitnessState
 /// <param name="Witness">Which one.</param>
 /// <param name="IsConnected">A call to it is open.</param>
 /// <param name="LastHeardMs">Since anything came from it; 0 when nothing ever did. Unit: milliseconds.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct PeerStatus(WitnessIndex Witness, bool IsConnected, ulong LastHeardMs);
+internal readonly record struct PeerStatus(WitnessIndex Witness, bool IsConnected, ulong LastHeardMs);
 
 /// <summary>A stream that a witness stores.</summary>
 /// <param name="Stream">Its id.</param>
@@ -54,8 +53,7 @@ public sealed record StreamStatus(StreamId Stream, Topic Topic, PublicKey Publis
 /// <param name="Flushes">Of files (fdatasync).</param>
 /// <param name="PauseMicroseconds">For which garbage collection held all threads.</param>
 /// <param name="AllocatedBytes">On the garbage collector's heap, about.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct WorkCounts(long Signatures, long Verifications, long Flushes, long PauseMicroseconds, long AllocatedBytes);
+internal readonly record struct WorkCounts(long Signatures, long Verifications, long Flushes, long PauseMicroseconds, long AllocatedBytes);
 
 /// <summary>How busy a witness is. The totals run from the start of its process.</summary>
 /// <param name="RecordedMessages">The messages written to the journal.</param>
@@ -63,8 +61,7 @@ public readonly record struct WorkCounts(long Signatures, long Verifications, lo
 /// <param name="CertificationMicroseconds">Their total time from the journal record to the stored certificate.</param>
 /// <param name="QueueLength">The frames and inputs that wait in all stages.</param>
 /// <param name="BehindBatches">The batches that it knows to be certified and has not stored.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct LoadCounts(
+internal readonly record struct LoadCounts(
     long RecordedMessages, long TimedBatches, long CertificationMicroseconds, long QueueLength, long BehindBatches);
 
 /// <summary>About how many bytes a topic takes in a witness's journal.</summary>
@@ -81,10 +78,10 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     /// <summary>Tags, lengths and values of a stream's id, the shortest topic, the key and the incarnation.</summary>
     private const int StreamBytesMin = 2 + Digest.Length + 3 + 2 + PublicKey.Length + 2 + Incarnation.Length;
 
-    public Run Run { get; init; }
+    internal Run Run { get; init; }
 
     /// <summary>The last durable group commit.</summary>
-    public Mark Mark { get; init; }
+    internal Mark Mark { get; init; }
 
     /// <summary>When the process started. Unit: milliseconds since 1970.</summary>
     public long StartedUnixMs { get; init; }
@@ -100,13 +97,13 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     public long RepairedCount { get; init; }
 
     /// <summary>What the process has done since it began, for those who measure.</summary>
-    public WorkCounts Work { get; init; }
+    internal WorkCounts Work { get; init; }
 
     /// <summary>Streams stored, listed or not.</summary>
     public long StreamCount { get; init; }
 
     /// <summary>At most <see cref="FrameLimits.StatusPeersMax"/>.</summary>
-    public IReadOnlyList<PeerStatus> Peers { get; init; } = [];
+    internal IReadOnlyList<PeerStatus> Peers { get; init; } = [];
 
     /// <summary>Those that the asking key may read or has published. At most <see cref="FrameLimits.StatusStreamsMax"/>.</summary>
     public IReadOnlyList<StreamStatus> Streams { get; init; } = [];
@@ -118,7 +115,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     public bool HasReloadFailed { get; init; }
 
     /// <summary>How busy the witness is.</summary>
-    public LoadCounts Load { get; init; }
+    internal LoadCounts Load { get; init; }
 
     /// <summary>The newest epoch that the witness knows.</summary>
     public Epoch Epoch { get; init; }

@@ -10,8 +10,7 @@ namespace Bft.Wire.Services;
 /// </remarks>
 /// <param name="perSecond">What everybody may cost.</param>
 /// <param name="max">What is saved up at most: what a connection begins with (W8) takes no reason.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long max = Allowance.DefaultMax)
+internal sealed class Allowance(long perSecond = Allowance.DefaultPerSecond, long max = Allowance.DefaultMax)
 {
     /// <summary>A twentieth of a processor: 10,000 frames a second that nobody had reason for, or 140 roots.</summary>
     public const long DefaultPerSecond = 50_000;

@@ -4,8 +4,7 @@ using Grpc.Core;
 namespace Bft.Wire.Services;
 
 /// <summary>How a hello is sent, on any duplex call.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class HelloWriting
+internal static class HelloWriting
 {
     /// <summary>Writes the hello. What comes back says whether it arrived, and if not why.</summary>
     /// <exception cref="OperationCanceledException">It was cancelled.</exception>

@@ -13,8 +13,7 @@ internal static class PeerMethods
 }
 
 /// <summary>Calls another witness.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PeerClient : ClientBase<PeerClient>
+internal sealed class PeerClient : ClientBase<PeerClient>
 {
     public PeerClient(ChannelBase channel)
         : base(channel)
@@ -39,8 +38,7 @@ public sealed class PeerClient : ClientBase<PeerClient>
 
 /// <summary>What a witness implements for its peers; <c>MapGrpcService</c> takes it.</summary>
 [BindServiceMethod(typeof(PeerServiceBase), nameof(BindService))]
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class PeerServiceBase
+internal abstract class PeerServiceBase
 {
     /// <inheritdoc cref="WitnessServiceBase.Descriptor"/>
     public static ServiceDescriptor Descriptor => PeerReflection.Descriptor.Services[0];

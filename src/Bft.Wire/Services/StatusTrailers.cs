@@ -1,8 +1,7 @@
 namespace Bft.Wire.Services;
 
 /// <summary>What the end of a call says to programs, beside its text for people (docs/design/wire.md).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class StatusTrailers
+internal static class StatusTrailers
 {
     /// <summary>The rest of a ban. Unit: milliseconds.</summary>
     public const string RetryAfter = "bft-retry-after-ms";

@@ -5,8 +5,7 @@ namespace Bft.Wire.Services;
 
 /// <summary>Calls a witness. Each call's <see cref="CallOptions"/> carry its deadline and cancellation; sessions are opened by the caller.</summary>
 /// <remarks>One reader and one writer per call. Thread-safe otherwise.</remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class WitnessClient : ClientBase<WitnessClient>
+internal sealed class WitnessClient : ClientBase<WitnessClient>
 {
     /// <summary>A publish call with it is not told, before it has sent anything, what other calls of its key are told (docs/design/wire.md).</summary>
     public const string NotListeningHeader = "bft-not-listening";

@@ -7,8 +7,7 @@ namespace Bft.Wire.Services;
 
 /// <summary>What a witness implements for clients; <c>MapGrpcService</c> takes it.</summary>
 [BindServiceMethod(typeof(WitnessServiceBase), nameof(BindService))]
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class WitnessServiceBase
+internal abstract class WitnessServiceBase
 {
     /// <summary>The service's full name.</summary>
     public const string Name = WitnessMethods.Service;

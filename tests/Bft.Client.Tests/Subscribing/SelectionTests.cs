@@ -67,7 +67,7 @@ public sealed class SelectionTests : DriverFixture
     [InlineData(BodyEncoding.Identity, false)]
     [InlineData(BodyEncoding.Lz4, true)]
     [InlineData(BodyEncoding.Lz4, false)]
-    public void R8_a_selection_and_a_whole_body_deliver_exactly_the_matching_messages(BodyEncoding encoding, bool isSelection)
+    internal void R8_a_selection_and_a_whole_body_deliver_exactly_the_matching_messages(BodyEncoding encoding, bool isSelection)
     {
         VerifiedBatch batch = Begin(seed: 2, encoding, out Message[] sent);
 

@@ -10,7 +10,7 @@ public sealed class SharedCluster : IAsyncLifetime
 {
     private readonly string _data = Directory.CreateTempSubdirectory("bft-client-").FullName;
 
-    public LocalCluster Cluster { get; private set; } = null!;
+    internal LocalCluster Cluster { get; private set; } = null!;
 
     /// <summary>A folder that goes away with the cluster.</summary>
     public string Folder(string name) => Path.Combine(_data, name);

@@ -11,7 +11,7 @@ namespace Bft.Node.Tests.Support;
 
 /// <summary>Four witnesses on 127.0.0.1 with real keys, real TLS and real disks, in one directory that goes away.</summary>
 /// <remarks>They are those of <c>BftTestCluster</c>. Here a test starts each by itself, sets its options and signs with its key.</remarks>
-public sealed class LocalCluster : IAsyncDisposable
+internal sealed class LocalCluster : IAsyncDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("bft-node-").FullName;
     private readonly RunningWitness?[] _running = new RunningWitness?[4];

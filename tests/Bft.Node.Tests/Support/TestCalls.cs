@@ -13,7 +13,7 @@ using Grpc.Net.Client;
 namespace Bft.Node.Tests.Support;
 
 /// <summary>A connection to one witness, with calls on which the session is open already.</summary>
-public sealed class TestConnection : IDisposable
+internal sealed class TestConnection : IDisposable
 {
     private readonly LocalCluster _cluster;
     private readonly WitnessEntry _witness;
@@ -97,7 +97,7 @@ public sealed class TestConnection : IDisposable
 }
 
 /// <summary>A duplex call; every wait on it ends.</summary>
-public sealed class TestCall<TRequest, TReply>(AsyncDuplexStreamingCall<TRequest, TReply> call) : IDisposable
+internal sealed class TestCall<TRequest, TReply>(AsyncDuplexStreamingCall<TRequest, TReply> call) : IDisposable
     where TRequest : class, IFrame
     where TReply : class, IFrame
 {

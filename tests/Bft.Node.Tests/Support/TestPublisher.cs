@@ -10,7 +10,7 @@ using Bft.Wire.Frames;
 namespace Bft.Node.Tests.Support;
 
 /// <summary>A publisher stripped to the wire: signs a chain of batches, sends them to the witnesses named, collects acks.</summary>
-public sealed class TestPublisher : IDisposable
+internal sealed class TestPublisher : IDisposable
 {
     private readonly LocalCluster _cluster;
     private readonly Ed25519Signer _signer;

@@ -26,7 +26,7 @@ public sealed class CompressedBodyTests : IDisposable
     [Theory]
     [InlineData(BodyEncoding.Identity)]
     [InlineData(BodyEncoding.Lz4)]
-    public void What_is_compressed_comes_back_at_its_positions(BodyEncoding encoding)
+    internal void What_is_compressed_comes_back_at_its_positions(BodyEncoding encoding)
     {
         // Texts, noise, and messages larger than a chunk of both kinds, under three subjects.
         Message[] messages =

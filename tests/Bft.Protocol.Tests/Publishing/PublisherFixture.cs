@@ -11,7 +11,7 @@ namespace Bft.Protocol.Tests.Publishing;
 /// <summary>One publisher role with a real committee around it.</summary>
 public abstract class PublisherFixture : IDisposable
 {
-    protected static readonly PublisherPatience Patience = new() { ResendFirstTicks = 10, ResendMaxTicks = 40, HandOverTicks = 5, RetiredTicks = 50 };
+    private protected static readonly PublisherPatience Patience = new() { ResendFirstTicks = 10, ResendMaxTicks = 40, HandOverTicks = 5, RetiredTicks = 50 };
 
     protected PublisherFixture()
     {
@@ -22,28 +22,28 @@ public abstract class PublisherFixture : IDisposable
         Role.Continue();
     }
 
-    protected TestCluster Cluster { get; }
+    private protected TestCluster Cluster { get; }
 
     protected Ed25519Signer Signer { get; }
 
     protected StreamHeader Header { get; }
 
-    protected PublisherRole Role { get; }
+    private protected PublisherRole Role { get; }
 
-    protected PublisherEffects Effects { get; } = new();
+    private protected PublisherEffects Effects { get; } = new();
 
-    protected PublisherRole NewRole(Ancestor link = default) => new(Cluster.Committee, Header, Signer, Patience, link);
+    private protected PublisherRole NewRole(Ancestor link = default) => new(Cluster.Committee, Header, Signer, Patience, link);
 
     protected static WitnessIndex W(int index) => new(index);
 
-    protected VerifiedBatch Submit(string message = "m")
+    private protected VerifiedBatch Submit(string message = "m")
     {
         (BodyDescription description, byte[] body) = TestStream.Body(Cluster.Committee.Limits, message);
         return Role.Submit(description, body, owner: null, Effects);
     }
 
     /// <summary>Submitted and durable; whatever that made the role decide is cleared.</summary>
-    protected VerifiedBatch[] Durable(int count)
+    private protected VerifiedBatch[] Durable(int count)
     {
         VerifiedBatch[] batches = [.. Enumerable.Range(0, count).Select(_ => Submit())];
         Role.OnDurable(batches[^1].Sequence, Effects);
@@ -61,7 +61,7 @@ public abstract class PublisherFixture : IDisposable
         Effects.Clear();
     }
 
-    protected void Ack(VerifiedBatch batch, params int[] witnesses)
+    private protected void Ack(VerifiedBatch batch, params int[] witnesses)
     {
         foreach (int witness in witnesses)
         {
@@ -83,7 +83,7 @@ public abstract class PublisherFixture : IDisposable
     protected ulong[] Covered() => [.. Effects.Covered.Select(covered => covered.Batch.Sequence.Value)];
 
     /// <summary>Another batch under our own key in a slot of our stream.</summary>
-    protected VerifiedBatch Other(ulong sequence, Ancestor ancestor) => Cluster.Stream().Batch(sequence, ancestor, "something else");
+    private protected VerifiedBatch Other(ulong sequence, Ancestor ancestor) => Cluster.Stream().Batch(sequence, ancestor, "something else");
 
     public void Dispose()
     {

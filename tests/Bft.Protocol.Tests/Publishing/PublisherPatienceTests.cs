@@ -6,7 +6,7 @@ public sealed class PublisherPatienceTests
 {
     private static readonly PublisherPatience Least = new() { ResendFirstTicks = 1, ResendMaxTicks = 1, HandOverTicks = 1, RetiredTicks = 1 };
 
-    public static TheoryData<string, PublisherPatience> Illegal => new()
+    public static TheoryData<string, object> Illegal => new()
     {
         { "resendFirstTicks", Least with { ResendFirstTicks = 0 } },
         { "resendMaxTicks", Least with { ResendFirstTicks = 2 } },
@@ -16,7 +16,8 @@ public sealed class PublisherPatienceTests
 
     [Theory]
     [MemberData(nameof(Illegal))]
-    public void One_below_its_least_is_named(string name, PublisherPatience patience) => Assert.StartsWith(name, patience.WhyIllegal(), StringComparison.Ordinal);
+    public void One_below_its_least_is_named(string name, object patience) =>
+        Assert.StartsWith(name, ((PublisherPatience)patience).WhyIllegal(), StringComparison.Ordinal);
 
     [Fact]
     public void The_least_and_the_defaults_are_legal()

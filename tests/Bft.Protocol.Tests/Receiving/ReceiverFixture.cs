@@ -12,7 +12,7 @@ public abstract class ReceiverFixture : IDisposable
 {
     protected const int Window = 4;
 
-    protected static readonly ReceiverOptions Patience = new() { HandOverTicks = 5, LagTicks = 20, RetryMaxTicks = 100 };
+    private protected static readonly ReceiverOptions Patience = new() { HandOverTicks = 5, LagTicks = 20, RetryMaxTicks = 100 };
 
     protected ReceiverFixture()
     {
@@ -20,27 +20,27 @@ public abstract class ReceiverFixture : IDisposable
         Role = NewRole(new Cursor(new Topic("orders")));
     }
 
-    protected TestCluster Cluster { get; }
+    private protected TestCluster Cluster { get; }
 
-    protected ReceiverRole Role { get; set; }
+    private protected ReceiverRole Role { get; set; }
 
-    protected ReceiverEffects Effects { get; } = new();
+    private protected ReceiverEffects Effects { get; } = new();
 
-    protected ReceiverRole NewRole(Cursor start, ReceiverOptions? options = null) => new(Cluster.Committee, Cluster.Batches, start, options ?? Patience);
+    private protected ReceiverRole NewRole(Cursor start, ReceiverOptions? options = null) => new(Cluster.Committee, Cluster.Batches, start, options ?? Patience);
 
     protected static WitnessIndex W(int index) => new(index);
 
-    protected static SignedStatement[] Statements(params IEnumerable<VerifiedBatch> batches) => [.. batches.Select(batch => SignedStatement.From(batch.Statement))];
+    private protected static SignedStatement[] Statements(params IEnumerable<VerifiedBatch> batches) => [.. batches.Select(batch => SignedStatement.From(batch.Statement))];
 
     /// <summary>Serves batches under one certificate for the last of them, which covers them all.</summary>
-    protected VerifiedCertificate Serve(int from, params VerifiedBatch[] batches)
+    private protected VerifiedCertificate Serve(int from, params VerifiedBatch[] batches)
     {
         VerifiedCertificate certificate = Cluster.Certify(batches[^1].Reference, batches[0].Sequence.Value);
         Serve(from, certificate, batches);
         return certificate;
     }
 
-    protected void Serve(int from, VerifiedCertificate certificate, params VerifiedBatch[] batches)
+    private protected void Serve(int from, VerifiedCertificate certificate, params VerifiedBatch[] batches)
     {
         ServeStatements(W(from), certificate, Statements(batches));
         foreach (VerifiedBatch batch in batches)
@@ -62,9 +62,9 @@ public abstract class ReceiverFixture : IDisposable
         }
     }
 
-    protected bool Body(int from, VerifiedBatch batch) => Role.OnBody(W(from), batch.Reference.Stream, batch.Sequence, batch.Body, owner: null, Effects);
+    private protected bool Body(int from, VerifiedBatch batch) => Role.OnBody(W(from), batch.Reference.Stream, batch.Sequence, batch.Body, owner: null, Effects);
 
-    protected void Tip(int from, VerifiedBatch batch) => Role.OnTip(W(from), Cluster.Certify(batch.Reference), Effects);
+    private protected void Tip(int from, VerifiedBatch batch) => Role.OnTip(W(from), Cluster.Certify(batch.Reference), Effects);
 
     protected void Tick(int count)
     {
@@ -76,7 +76,7 @@ public abstract class ReceiverFixture : IDisposable
 
     protected BatchRef[] Delivered() => [.. Effects.Deliveries.Select(delivery => delivery.Batch.Reference)];
 
-    protected static BatchRef[] Refs(params IEnumerable<VerifiedBatch> batches) => [.. batches.Select(batch => batch.Reference)];
+    private protected static BatchRef[] Refs(params IEnumerable<VerifiedBatch> batches) => [.. batches.Select(batch => batch.Reference)];
 
     public void Dispose()
     {

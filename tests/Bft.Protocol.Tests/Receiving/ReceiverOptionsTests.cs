@@ -6,7 +6,7 @@ public sealed class ReceiverOptionsTests
 {
     private static readonly ReceiverOptions Least = new() { BufferedBytesMax = 0, HandOverBytesMax = 0, StreamsMax = 1, HandOverTicks = 1, LagTicks = 1, CatchUpTicks = 1, RetryMaxTicks = 1 };
 
-    public static TheoryData<string, ReceiverOptions> Illegal => new()
+    public static TheoryData<string, object> Illegal => new()
     {
         { "bufferedBytesMax", Least with { BufferedBytesMax = -1 } },
         { "handOverBytesMax", Least with { HandOverBytesMax = -1 } },
@@ -20,7 +20,8 @@ public sealed class ReceiverOptionsTests
 
     [Theory]
     [MemberData(nameof(Illegal))]
-    public void One_below_its_least_is_named(string name, ReceiverOptions options) => Assert.StartsWith(name, options.WhyIllegal(), StringComparison.Ordinal);
+    public void One_below_its_least_is_named(string name, object options) =>
+        Assert.StartsWith(name, ((ReceiverOptions)options).WhyIllegal(), StringComparison.Ordinal);
 
     [Fact]
     public void The_least_and_the_defaults_are_legal()

@@ -6,7 +6,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Tests.Support;
 
 /// <summary>A committee with its keys. What it makes is really signed and really verified; the same each time.</summary>
-public sealed class TestCluster : IDisposable
+internal sealed class TestCluster : IDisposable
 {
     private readonly Ed25519Signer[] _witnesses;
 

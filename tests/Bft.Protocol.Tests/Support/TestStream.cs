@@ -7,7 +7,7 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Tests.Support;
 
 /// <summary>One publisher's stream: makes signed batches, honest ones by <see cref="Append"/> and any others by <see cref="Batch"/>.</summary>
-public sealed class TestStream
+internal sealed class TestStream
 {
     private readonly TestCluster _cluster;
     private readonly List<VerifiedBatch> _batches = [];

@@ -7,7 +7,7 @@ using Bft.Protocol.Witnessing;
 namespace Bft.Protocol.Tests.Support;
 
 /// <summary>A witness with a journal that is sealed, flushed and lost by hand. What it may show lands in <see cref="Out"/>.</summary>
-public sealed class TestWitness
+internal sealed class TestWitness
 {
     /// <summary>The one topic in which the policy admits nobody.</summary>
     public const string Unlisted = "unlisted";

@@ -11,7 +11,7 @@ namespace Bft.Client;
 
 /// <summary>Writes delivered batches with their proofs, in the format that <see cref="ExportReader"/> verifies offline.</summary>
 /// <remarks>Its memory grows with the number of streams, and not with the number of messages.</remarks>
-public sealed class ExportWriter
+internal sealed class ExportWriter
 {
     private readonly Stream _output;
     private readonly Topic _topic;

@@ -6,7 +6,7 @@ using Bft.Wire.Frames;
 namespace Bft.Client;
 
 /// <summary>What a topic keeps for one consumer, by the witnesses' count.</summary>
-public sealed class ConsumerHold
+internal sealed class ConsumerHold
 {
     internal ConsumerHold(string consumer, StreamFigures[] streams, DateTimeOffset now)
     {
@@ -34,7 +34,7 @@ public sealed class ConsumerHold
 }
 
 /// <summary>Questions about the consumers for which a topic keeps its messages.</summary>
-public static class ConsumerHolds
+internal static class ConsumerHolds
 {
     /// <summary>Returns what a topic keeps for each of its <see cref="TopicPolicy.UntilDone"/>.</summary>
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered, or the client may not list the topic.</exception>

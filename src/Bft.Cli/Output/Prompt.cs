@@ -1,7 +1,7 @@
 namespace Bft.Cli.Output;
 
 /// <summary>Asks the person at the terminal before a step that cannot be undone.</summary>
-internal static class Question
+internal static class Prompt
 {
     /// <summary>Returns whether the answer is exactly this word.</summary>
     public static async Task<bool> AskForAsync(Session session, TerminalText question, string word)
