@@ -10,7 +10,7 @@ case ${1:-} in
 Usage: ./bft pack
 
 Writes these files to artifacts/:
-  Bft.Client.VERSION.nupkg     the client library, with the Bft.* packages that it depends on
+  Bft.Client.VERSION.nupkg     the client library
   Bft.Messaging.VERSION.nupkg  messaging patterns. Bft.Hosting adds them to a host, and Bft.Testing runs a cluster in a test
   Bft.Cli.VERSION.nupkg        the .NET tool with the command bft
   Bft.Cli.RUNTIME.*.nupkg      with clang or gcc: that tool as a native program for this platform, and portable for others
@@ -61,8 +61,12 @@ portable=("${packaging_options[@]}" -p:UseAppHost=false)
 rm -rf "$packaging/publish"
 run_build build tools/Bft.Bench "${portable[@]}"
 run_build build src/Bft.Hosting "${portable[@]}"
-for project in src/*/*.csproj tools/*/*.csproj; do
+for project in src/Bft.{Cli,Hosting,Messaging} tools/Bft.Bench; do
   run_build pack "$project" "${portable[@]}" --no-build --output "$stage/artifacts"
+done
+# These contain the engine's libraries, which changes their dependencies (src/Bundle.targets).
+for project in src/Bft.{Client,Testing}; do
+  run_build pack "$project" "${portable[@]}" -p:NoBuild=true -p:Bundle=true --output "$stage/artifacts"
 done
 
 progress "building the Linux archive …"

@@ -26,7 +26,14 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
     [CheckoutFact]
     public void Each_library_has_a_description_a_licence_a_readme_symbols_and_XML_docs()
     {
-        foreach (string id in new[] { "Bft.Client", "Bft.Configuration", "Bft.Crypto", "Bft.Hosting", "Bft.Messaging", "Bft.Node", "Bft.Protocol", "Bft.ServiceDefaults", "Bft.Storage", "Bft.Testing", "Bft.Wire" })
+        Dictionary<string, string[]> contents = new(StringComparer.Ordinal)
+        {
+            ["Bft.Client"] = ["Bft.Client", "Bft.Configuration", "Bft.Crypto", "Bft.Protocol", "Bft.Storage", "Bft.Wire"],
+            ["Bft.Hosting"] = ["Bft.Hosting"],
+            ["Bft.Messaging"] = ["Bft.Messaging"],
+            ["Bft.Testing"] = ["Bft.Node", "Bft.ServiceDefaults", "Bft.Testing"],
+        };
+        foreach ((string id, string[] libraries) in contents)
         {
             using ZipArchive package = ZipFile.OpenRead(PackageOf(id));
             using ZipArchive symbols = ZipFile.OpenRead(Path.ChangeExtension(PackageOf(id), "snupkg"));
@@ -36,9 +43,10 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
             Assert.Contains("Bft", Field("description"), StringComparison.Ordinal);
             Assert.Equal("Apache-2.0", Field("license"));
             Assert.NotNull(package.GetEntry(Field("readme")));
-            string assembly = Assert.Single(package.Entries, entry => Path.GetExtension(entry.Name) == ".dll").FullName;
-            Assert.NotNull(package.GetEntry(Path.ChangeExtension(assembly, "xml")));
-            Assert.NotNull(symbols.GetEntry(Path.ChangeExtension(assembly, "pdb")));
+            string[] assemblies = [.. package.Entries.Select(entry => entry.FullName).Where(name => Path.GetExtension(name) == ".dll")];
+            Assert.Equal(libraries, assemblies.Select(Path.GetFileNameWithoutExtension).Order(StringComparer.Ordinal));
+            Assert.All(assemblies, assembly => Assert.NotNull(package.GetEntry(Path.ChangeExtension(assembly, "xml"))));
+            Assert.All(assemblies, assembly => Assert.NotNull(symbols.GetEntry(Path.ChangeExtension(assembly, "pdb"))));
         }
     }
 
@@ -156,6 +164,20 @@ public sealed class PackageTests(Release release) : IClassFixture<Release>
         string output = await BuildExampleAsync("Bft.Hosting", NativeExample.Source, NativeExample.Settings);
 
         await RunBesideClusterAsync(WithoutDotnet(Path.Combine(output, "Example")), NativeExample.Output);
+    }
+
+    [CheckoutFact]
+    public async Task A_new_program_runs_a_cluster_from_the_packed_testing_library()
+    {
+        const string Source = """
+            await using var cluster = await Bft.Testing.BftTestCluster.StartAsync();
+            await using var bus = Bft.Messaging.MessageBus.Connect(cluster.ClusterFilePath, cluster.KeyFileOf("alice"));
+            await bus.PublishAsync("news", new Bft.Protocol.Bodies.Message("hello"u8.ToArray()));
+            Console.WriteLine("certified");
+            """;
+        string output = await BuildExampleAsync("Bft.Testing", Source);
+
+        Assert.Contains("certified", await DotnetAsync(Path.Combine(output, "Example.dll")), StringComparison.Ordinal);
     }
 
     private async Task RunBesideClusterAsync(ProcessStartInfo start, string expected)
