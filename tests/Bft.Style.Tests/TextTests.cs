@@ -26,6 +26,17 @@ public sealed partial class TextTests
     }
 
     [Fact]
+    public void No_class_hides_its_size_in_several_files()
+    {
+        foreach (string path in Repository.Shipped())
+        {
+            // A second part of a class is named like its first, with a suffix before the extension.
+            string name = Path.GetFileNameWithoutExtension(path);
+            Assert.False(name.Contains('.', StringComparison.Ordinal), $"Give {path} a class of its own.");
+        }
+    }
+
+    [Fact]
     public void Nothing_is_left_for_later()
     {
         Assert.Empty(Matches(Folders.Where(folder => folder != "docs"), Unfinished()));

@@ -1,5 +1,6 @@
 using Bft.Client;
 using Bft.Configuration;
+using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 using Bft.Wire.Dialing;
@@ -31,6 +32,10 @@ internal static class DirectoryWaits
             await retry.RunAsync(token => client.Directory.CheckAsync(isKnown, token).AsTask(), cancellationToken).ConfigureAwait(false);
         }
     }
+
+    /// <summary>A subscription waits only briefly for a new sender's name, but answers and tables depend on it.</summary>
+    public static ValueTask LearnSenderAsync(this BftClient client, PublicKey sender, CancellationToken cancellationToken) =>
+        client.LearnUnlessAsync(cluster => cluster.NameOf(sender) is not null, cancellationToken);
 
     /// <summary>A client must know its name to find what it has stored under a former key.</summary>
     public static ValueTask LearnOwnNameAsync(this BftClient client, CancellationToken cancellationToken) =>

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using System.Text;
 using Bft.Client;
 using Bft.Configuration;
@@ -10,7 +11,7 @@ namespace Bft.Messaging;
 
 /// <summary>Publishes and reads messages, sends them to mailboxes, and makes and serves requests. It is thread-safe.</summary>
 /// <remarks>Delivery is at least once. Keep one bus for each client, and dispose it before the client.</remarks>
-public sealed partial class MessageBus : IAsyncDisposable
+public sealed class MessageBus : IAsyncDisposable
 {
     internal const long TableBytesPerPublisherMax = 64 << 20;
 
@@ -21,7 +22,6 @@ public sealed partial class MessageBus : IAsyncDisposable
     private readonly PrivateTopics _topics;
     private readonly Requester _requester;
     private readonly bool _ownsClient;
-    private volatile bool _hasLearned;
 
     internal MessageBus(BusOptions options, BftClient client, bool ownsClient)
     {
@@ -31,6 +31,8 @@ public sealed partial class MessageBus : IAsyncDisposable
         _topics = new PrivateTopics(() => client.Cluster, client.Identity);
         _requester = new Requester(this, _topics, options.Time);
         Encryption = new Encryption(this);
+        Directory = new FreshDirectory(client, Publishers);
+        Responder = new Responder(this, _topics);
     }
 
     /// <summary>The client through which the bus publishes and reads.</summary>
@@ -41,6 +43,10 @@ public sealed partial class MessageBus : IAsyncDisposable
     internal PublisherPool Publishers { get; }
 
     internal Encryption Encryption { get; }
+
+    internal FreshDirectory Directory { get; }
+
+    internal Responder Responder { get; }
 
     /// <summary>M3: the consumers of this bus take turns in a topic of dead letters, so that no batch mixes two topics' jobs.</summary>
     internal ConcurrentDictionary<Topic, SemaphoreSlim> LetterLocks { get; } = []; // bound: the topics of the application's consumers
@@ -172,7 +178,7 @@ public sealed partial class MessageBus : IAsyncDisposable
         }
 
         (ClientEntry owner, Topic inbox) =
-            await ResolveAsync(() => MailboxOf(recipient), cancellationToken).ConfigureAwait(false);
+            await Directory.ResolveAsync(() => MailboxOf(recipient), cancellationToken).ConfigureAwait(false);
         (Envelope envelope, message) = (EnvelopeOf(options), With(message, options));
         Sealer sealer = await SealerAsync(inbox, options, [owner], cancellationToken).ConfigureAwait(false);
         return new SendResult(await Publishers.PublishAsync(inbox, sealer.Wrap(envelope, message), cancellationToken).ConfigureAwait(false), null);
@@ -226,7 +232,7 @@ public sealed partial class MessageBus : IAsyncDisposable
         Read(
             topic is null ? null : new Topic(topic),
             WithCursor(options, ServeCursor) with { AllowGaps = true }, // The sender of a deleted request gets a timeout.
-            message => IsRequest(message) && CanAnswer(message),
+            message => IsRequest(message) && Responder.CanAnswer(message),
             cancellationToken);
 
     /// <summary>Closes the bus's publishers, after waiting briefly for messages in flight. A client that you passed stays open.</summary>
@@ -270,7 +276,7 @@ public sealed partial class MessageBus : IAsyncDisposable
     {
         if (options is { DeliverAfter: not null })
         {
-            await LearnPolicyAsync(topic, cancellationToken).ConfigureAwait(false);
+            await Directory.LearnPolicyAsync(topic, cancellationToken).ConfigureAwait(false);
         }
 
         return await ChooseSealerAsync(topic, options, recipients, cancellationToken).ConfigureAwait(false);
@@ -302,59 +308,6 @@ public sealed partial class MessageBus : IAsyncDisposable
             progress, cancellationToken).ConfigureAwait(false);
         return await Publishers.PublishAsync(topic, manifest, cancellationToken).ConfigureAwait(false);
     }
-
-    internal Task AnswerAsync(ReceivedMessage request, Message answer, bool isFailure, CancellationToken cancellationToken) =>
-        UnlessUnanswerableAsync(request, SendAnswerAsync(request, answer, isFailure, cancellationToken), cancellationToken);
-
-    /// <summary>A requester without a key is told so, because the answer to an encrypted request must not be readable.</summary>
-    private async Task SendAnswerAsync(
-        ReceivedMessage request, Message answer, bool isFailure, CancellationToken cancellationToken)
-    {
-        Topic replies = RepliesTo(request);
-        Sealer sealer = Sealer.Plain;
-        try
-        {
-            // A request that opened but is of another type is answered in secret too, because the reason may quote it.
-            if (request is { IsEncrypted: true, Error: null or { Kind: MessageErrorKind.NotDeserializable or MessageErrorKind.RequestFailed } })
-            {
-                sealer = await Encryption.SealerAsync(
-                    replies, () => [_topics.ClientWith(request.Sender)], cancellationToken, request.Envelope.ReplyKey)
-                        .ConfigureAwait(false);
-            }
-        }
-        catch (MissingKeyException missing)
-        {
-            (answer, isFailure) = (new Message(Encoding.UTF8.GetBytes(missing.Message)), true);
-        }
-
-        Envelope envelope = new() { Type = MessageType.Response, InReplyTo = request.Envelope.Id, Time = Now, IsFailure = isFailure };
-        await SendBackAsync(request, sealer.Wrap(envelope, answer), ReceiptNeed.None, cancellationToken).ConfigureAwait(false);
-    }
-
-    internal async Task ConfirmAsync(ReceivedMessage message, CancellationToken cancellationToken)
-    {
-        await LearnSenderAsync(message.Sender, cancellationToken).ConfigureAwait(false);
-        await UnlessUnanswerableAsync(message, SendConfirmationAsync(message, cancellationToken), cancellationToken)
-            .ConfigureAwait(false);
-    }
-
-    /// <summary>A sender that cannot be answered must not keep its message from being acknowledged.</summary>
-    private async Task SendConfirmationAsync(ReceivedMessage message, CancellationToken cancellationToken)
-    {
-        if (!message.IsUnanswerable && CanAnswer(message))
-        {
-            Message acceptance = new Envelope { Type = MessageType.Control, InReplyTo = message.Envelope.Id, Time = Now }
-                .Wrap(Acceptance.Of(message.Topic.Name, message.Position, message.PublishedHash));
-
-            // The sender hands its receipt to others, so it must show no other answer.
-            await SendBackAsync(message, acceptance, ReceiptNeed.OwnBatch, cancellationToken).ConfigureAwait(false);
-        }
-    }
-
-    private Task SendBackAsync(ReceivedMessage request, Message answer, ReceiptNeed receipt, CancellationToken cancellationToken) =>
-        Client.ForeignSenderOf(request.Sender) is null
-            ? Publishers.SendAsync(RepliesTo(request), answer, receipt, cancellationToken)
-            : Publishers.SendUnlessClosedAsync(RepliesTo(request), answer, receipt, cancellationToken);
 
     private static ReadOptions WithCursor(ReadOptions? options, string name) =>
         (options ?? new ReadOptions()) with { CursorName = options?.CursorName ?? name };
@@ -388,6 +341,62 @@ public sealed partial class MessageBus : IAsyncDisposable
             : topic is null && Client.HasDirectory() ? ReadOwnInboxAsync(options, isWanted, cancellationToken)
             : AcknowledgedReading.ReadAsync(this, topic ?? OwnInbox(), options, isWanted, cancellationToken);
 
+    /// <summary>The time that the directory takes counts towards the question's timeout.</summary>
+    private async Task<Question> PrepareAsync(Func<Question> make, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        if (!Client.HasDirectory())
+        {
+            return make();
+        }
+
+        long begun = Options.Time.GetTimestamp();
+        using CancellationTokenSource late = new(Requester.Checked(timeout), Options.Time);
+        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancellationToken);
+        try
+        {
+            return await Directory.ResolveAsync(make, either.Token)
+                .ConfigureAwait(false) with
+            {
+                Spent = Options.Time.GetElapsedTime(begun),
+            };
+        }
+        catch (OperationCanceledException) when (late.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
+        {
+            throw new ReplyTimeoutException(
+                $"The witnesses did not answer within {Requester.Seconds(timeout)}. Nothing was sent.");
+        }
+    }
+
+    private Task<ReceivedMessage> AgreeAsync(Func<Question> make, TimeSpan timeout, int matching,
+        CancellationToken cancellationToken)
+    {
+        return Client.HasDirectory() ? PreparedAsync() : _requester.AgreeAsync(make(), matching, cancellationToken);
+
+        async Task<ReceivedMessage> PreparedAsync() => await _requester.AgreeAsync(
+            await PrepareAsync(make, timeout, cancellationToken).ConfigureAwait(false), matching, cancellationToken)
+                .ConfigureAwait(false);
+    }
+
+    private async IAsyncEnumerable<Reply> AskAsync(
+        Func<Question> make, TimeSpan timeout, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        Question question = await PrepareAsync(make, timeout, cancellationToken).ConfigureAwait(false);
+        await foreach (Reply reply in _requester.AskAsync(question, cancellationToken).ConfigureAwait(false))
+        {
+            yield return reply;
+        }
+    }
+
+    private async IAsyncEnumerable<ReceivedMessage> ReadOwnInboxAsync(
+        ReadOptions options, Predicate<ReceivedMessage>? isWanted, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        Topic inbox = await Directory.ResolveAsync(OwnInbox, cancellationToken).ConfigureAwait(false);
+        await foreach (ReceivedMessage message in Read(inbox, options, isWanted, cancellationToken).ConfigureAwait(false))
+        {
+            yield return message;
+        }
+    }
+
     private Task<PublishedMessage> WriteRowAsync(string topic, string key, Envelope envelope, Message value, CancellationToken cancellationToken)
     {
         ArgumentException.ThrowIfNullOrEmpty(key);
@@ -396,8 +405,6 @@ public sealed partial class MessageBus : IAsyncDisposable
     }
 
     private Topic OwnInbox() => _topics.InboxOf(_topics.ClientWith(Client.Identity));
-
-    private Topic RepliesTo(ReceivedMessage request) => _topics.RepliesOf(_topics.ClientWith(request.Sender), Client.Identity);
 
     private bool IsRequest(ReceivedMessage message)
     {
@@ -410,29 +417,6 @@ public sealed partial class MessageBus : IAsyncDisposable
             ? $"it is no valid request. {error.Description}"
             : "it is no request. Readers with another cursor still get it, and a mailbox keeps it until one has.");
         return false;
-    }
-
-    private bool CanAnswer(ReceivedMessage request)
-    {
-        try
-        {
-            _ = RepliesTo(request);
-            return true;
-        }
-        catch (PolicyException problem)
-        {
-            ReportUnanswerable(request, problem);
-            return false;
-        }
-    }
-
-    private void ReportUnanswerable(ReceivedMessage request, PolicyException problem)
-    {
-        request.IsUnanswerable = true;
-        Options.OnUnanswerable?.Invoke(request, problem);
-        string reason = problem.Message.Replace("\n ", "", StringComparison.Ordinal);
-        this.Report(BusNoticeKind.Unanswerable, request.Topic, request.Position,
-            PlainText.Escape($"The sender of the message {request.Position} cannot be answered. {reason}"));
     }
 
     private (ClientEntry Owner, Topic Inbox) MailboxOf(string recipient)

@@ -107,7 +107,7 @@ internal sealed class ReplyListener(MessageBus bus) : IAsyncDisposable
         Expectation? expectation = envelope.InReplyTo is { } id ? _expected.GetValueOrDefault(id) : null;
         if (expectation?.WaitsFor(delivery.Publisher) == false)
         {
-            await bus.LearnSenderAsync(delivery.Publisher, _ending.Token).ConfigureAwait(false);
+            await bus.Client.LearnSenderAsync(delivery.Publisher, _ending.Token).ConfigureAwait(false);
         }
 
         if (expectation?.Accepts(envelope.Type, delivery.Publisher, bus.Client.Cluster) == true)

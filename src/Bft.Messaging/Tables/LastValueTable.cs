@@ -308,7 +308,7 @@ public sealed class LastValueTable : IAsyncDisposable
         ValueTask LearnNameAsync(DeliveredBatch batch) =>
             Observer is null && NameOf(batch.Header.Publisher) is null && nameless.Add(batch.Header.Publisher)
             && (nameless.Count == 1 || batch.Sequence >= head.PositionOf(batch.Header.Id).Next)
-                ? bus.LearnSenderAsync(batch.Header.Publisher, _ending.Token)
+                ? bus.Client.LearnSenderAsync(batch.Header.Publisher, _ending.Token)
                 : default;
     }
 

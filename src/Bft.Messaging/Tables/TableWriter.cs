@@ -38,7 +38,7 @@ internal sealed class TableWriter : IAsyncDisposable
         if (hasDirectory)
         {
             // The topic may have been added, given an age limit, or removed and added again.
-            await _bus.LearnPolicyAsync(_topic, cancellationToken).ConfigureAwait(false);
+            await _bus.Directory.LearnPolicyAsync(_topic, cancellationToken).ConfigureAwait(false);
             await _bus.Client.LearnUnlessAsync(cluster => !IsBlind(cluster), cancellationToken).ConfigureAwait(false);
         }
 

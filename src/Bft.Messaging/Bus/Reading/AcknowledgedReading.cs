@@ -52,7 +52,7 @@ internal static class AcknowledgedReading
             await room.WaitAsync(cancellationToken).ConfigureAwait(false);
             if (isWanted is not null)
             {
-                await bus.LearnSenderAsync(delivery.Publisher, cancellationToken).ConfigureAwait(false);
+                await bus.Client.LearnSenderAsync(delivery.Publisher, cancellationToken).ConfigureAwait(false);
             }
 
             await reader.FetchMissingPartsAsync(delivery, cancellationToken).ConfigureAwait(false);

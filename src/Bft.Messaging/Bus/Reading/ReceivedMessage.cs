@@ -129,7 +129,7 @@ public class ReceivedMessage
     {
         if (Ack is not null && Error is null && Envelope is { IsAckRequested: true, Id: not null })
         {
-            await _bus.ConfirmAsync(this, cancellationToken).ConfigureAwait(false);
+            await _bus.Responder.ConfirmAsync(this, cancellationToken).ConfigureAwait(false);
         }
 
         await (Ack?.Invoke() ?? Task.CompletedTask).ConfigureAwait(false);
@@ -159,7 +159,7 @@ public class ReceivedMessage
             throw new InvalidOperationException("Only a request with an id can be answered.");
         }
 
-        await _bus.AnswerAsync(this, answer, isFailure, cancellationToken).ConfigureAwait(false);
+        await _bus.Responder.AnswerAsync(this, answer, isFailure, cancellationToken).ConfigureAwait(false);
         await AckAsync(cancellationToken).ConfigureAwait(false);
     }
 }

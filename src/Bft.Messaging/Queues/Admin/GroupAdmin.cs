@@ -8,7 +8,7 @@ namespace Bft.Messaging;
 /// Looking needs the right to read the group's topic, and changing also the right to publish there. Each call reads the
 /// progress anew, and throws a <see cref="PolicyException"/> without that right. It is thread-safe.
 /// </remarks>
-public sealed partial class GroupAdmin
+public sealed class GroupAdmin
 {
     private readonly MessageBus _bus;
     private readonly GroupAdminOptions _options;
@@ -67,6 +67,108 @@ public sealed partial class GroupAdmin
     /// <remarks>The start is found as for <see cref="SubscriptionOptions.Since"/>, so it may be about a second early.</remarks>
     public Task<GroupReset> PlanResetToTimeAsync(string topic, DateTimeOffset time, CancellationToken cancellationToken = default) =>
         GroupReset.PlanAsync(_bus, Group, new Topic(topic), new SubscriptionOptions { Since = time }, _options.ReadBytesMax, cancellationToken);
+
+    /// <summary>Returns the dead letters that were neither retried nor dropped.</summary>
+    /// <param name="topic">The topic of the jobs, or null for all topics.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="SubscriptionException">This client may not read the dead letters.</exception>
+    public async Task<DeadLetterList> ListDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
+    {
+        (_, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
+        return new DeadLetterList
+        {
+            Letters = [.. AllOf(index, topic).Select(job => job.Letter!)],
+            Foreign = index.Foreign,
+            IsComplete = index.IsComplete,
+            HasWithheld = MayLack(index, topic),
+        };
+    }
+
+    /// <summary>Returns a dead letter with its job. An encrypted job is decrypted if this client is a recipient.</summary>
+    /// <param name="id">A <see cref="DeadLetter.Id"/>, at least four digits from its start, or the letter's position.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="DeadLetterException">The id names no letter, or several.</exception>
+    public async Task<DeadLetterDetails> GetDeadLetterAsync(string id, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(id);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
+        DeadLetter letter = index.Find([id])[0].Letter!;
+        ReceivedMessage? job = null;
+        Action<Delivery> decode = found => job = MessageDecoder.DecodeWhole(_bus, found);
+        OriginalJob original =
+            (await OriginalJobs.FindAsync(_bus, history.Group, [letter], decode, cancellationToken).ConfigureAwait(false))[letter.Position];
+        if (job is null && !letter.Preview.IsEmpty)
+        {
+            TopicStreams streams = new(Client, DeadLetterTopic);
+            await streams.RefreshAsync(cancellationToken).ConfigureAwait(false);
+            await new MessageFetcher(streams).FetchAsync([letter.Position], decode, cancellationToken).ConfigureAwait(false);
+        }
+
+        bool isLarge = job?.IsLarge == true;
+        return new DeadLetterDetails(letter) { Job = isLarge ? null : job, IsLarge = isLarge, WhyNotRetryable = original.WhyNotRetryable };
+    }
+
+    /// <summary>Gives the jobs of some dead letters to this group again, under their own senders and with their counts at zero.</summary>
+    /// <param name="ids">The letters, named as for <see cref="GetDeadLetterAsync"/>.</param>
+    /// <param name="cancellationToken">Ends the wait. The outcome is then unknown, and calling again does no harm.</param>
+    /// <exception cref="DeadLetterException">An id is wrong, or a job is no longer kept. No letter was retried.</exception>
+    /// <exception cref="MessagingStateException">The group's progress is lost.</exception>
+    public async Task<DeadLetterResult> RetryDeadLettersAsync(IEnumerable<string> ids, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(ids);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
+        return await ChangesTo(history).RetryAsync(index.Find(ids), isNamed: true, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Retries every dead letter that a member wrote and whose job is still kept, and reports the others.</summary>
+    /// <param name="topic">The topic of the jobs, or null for all topics.</param>
+    /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
+    /// <exception cref="MessagingStateException">The group's progress is lost.</exception>
+    public async Task<DeadLetterResult> RetryAllDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
+    {
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
+        DeadLetterResult result = await ChangesTo(history).RetryAsync(AllOf(index, topic), isNamed: false, cancellationToken)
+            .ConfigureAwait(false);
+        return result with { HasMore = !index.IsComplete, HasWithheld = MayLack(index, topic) };
+    }
+
+    /// <summary>Takes some dead letters off the group's list for good. Their topic's retention may then delete them.</summary>
+    /// <param name="ids">The letters, named as for <see cref="GetDeadLetterAsync"/>.</param>
+    /// <param name="cancellationToken">Ends the wait. The outcome is then unknown.</param>
+    /// <exception cref="DeadLetterException">An id is wrong. No letter was dropped.</exception>
+    /// <exception cref="MessagingStateException">The group's progress is lost.</exception>
+    public async Task<DeadLetterResult> DropDeadLettersAsync(IEnumerable<string> ids, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(ids);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
+        return await ChangesTo(history).DropAsync(index.Find(ids), cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Drops every dead letter.</summary>
+    /// <inheritdoc cref="RetryAllDeadLettersAsync"/>
+    public async Task<DeadLetterResult> DropAllDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
+    {
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
+        DeadLetterResult result = await ChangesTo(history).DropAsync(AllOf(index, topic), cancellationToken)
+            .ConfigureAwait(false);
+        return result with { HasMore = !index.IsComplete, HasWithheld = MayLack(index, topic) };
+    }
+
+    private static DeadJob[] AllOf(DeadLetterIndex index, string? topic) =>
+        [.. index.Jobs.Where(job => topic is null || string.Equals(job.Letter!.Topic.Name, topic, StringComparison.Ordinal))];
+
+    private bool MayLack(DeadLetterIndex index, string? topic) =>
+        index.HasWithheld && (topic is null || Topic.WhyIllegal(topic) is not null
+            || !Client.Cluster.MayRead(new Topic(topic), Client.Identity) || Client.LastPurgeOf(new Topic(topic)) is not null);
+
+    private async Task<(GroupHistory, DeadLetterIndex)> ReadLettersAsync(CancellationToken cancellationToken)
+    {
+        GroupHistory history = await GroupHistory.ReadAsync(_bus, Group, cancellationToken).ConfigureAwait(false);
+        return (history, await DeadLetterIndex.ReadAsync(Client, history, DeadLetterTopic, long.MaxValue, cancellationToken)
+            .ConfigureAwait(false));
+    }
+
+    private DeadLetterChanges ChangesTo(GroupHistory history) => new(_bus, history, DeadLetterTopic);
 
     /// <summary>Records name a topic only by a hash, so the names come from the witnesses' list.</summary>
     private async Task<List<Topic>> TopicsOfAsync(GroupLog log, CancellationToken cancellationToken)
