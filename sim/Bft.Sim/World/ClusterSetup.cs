@@ -64,9 +64,9 @@ internal static class ClusterSetup
         FetchTimeoutTicks = plan.HasRealTimeouts ? NodeLimits.Default.FetchTimeoutTicks : plan.FetchTimeoutTicks,
     };
 
-    public static PublisherPatience PatienceOf(RunPlan plan) => plan.HasRealTimeouts
-        ? PublisherPatience.Default with { RetiredTicks = plan.RetiredTicks }
-        : new PublisherPatience
+    public static PublisherTimeouts PatienceOf(RunPlan plan) => plan.HasRealTimeouts
+        ? PublisherTimeouts.Default with { RetiredTicks = plan.RetiredTicks }
+        : new PublisherTimeouts
         {
             ResendFirstTicks = 10,
             ResendMaxTicks = 60,

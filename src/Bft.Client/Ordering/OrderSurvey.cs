@@ -13,7 +13,7 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
     private static readonly TimeSpan Silence = TimeSpan.FromSeconds(30);
 
     /// <summary>This is enough to replace a failed leader.</summary>
-    private const long PatienceMs = 2 * Orderer.TimeoutMs;
+    private const long WaitMaxMs = 2 * Orderer.TimeoutMs;
 
     private readonly Dictionary<PublicKey, OrderRecord> _latest = []; // bound: the keys that have written
     private readonly Dictionary<PublicKey, OrderVotes> _approvals = []; // bound: the same
@@ -40,7 +40,7 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
             head = head?.WithoutPurged(cuts.Top?.Cut.PurgedUpTo ?? 0);
             long? waiting = head is null ? null : WaitingIn(head, isClosed: false) + WaitingIn(head, isClosed: true);
             bool hasWork = waiting > 0 || cuts.Top?.Cut.Replacement is not null || (hasWaited && waiting is null);
-            for (long untilMs = host.NowMs + PatienceMs; hasWork && !hasWaited && cuts.Height == height && host.NowMs < untilMs;)
+            for (long untilMs = host.NowMs + WaitMaxMs; hasWork && !hasWaited && cuts.Height == height && host.NowMs < untilMs;)
             {
                 await reader.NextAsync(100).ConfigureAwait(false);
             }

@@ -22,7 +22,7 @@ internal sealed class IncarnationBackoff(int timeoutTicks)
 
         if (isFull)
         {
-            _fullWaitTicks = Math.Min(Math.Max(2 * _fullWaitTicks, timeoutTicks), PublisherPatience.Default.RetiredTicks);
+            _fullWaitTicks = Math.Min(Math.Max(2 * _fullWaitTicks, timeoutTicks), PublisherTimeouts.Default.RetiredTicks);
         }
 
         _notBefore = now + Math.Max(timeoutTicks, isFull ? _fullWaitTicks : 0);

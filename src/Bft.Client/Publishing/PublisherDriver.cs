@@ -23,7 +23,7 @@ internal sealed class PublisherDriver
 
     private readonly Topic _topic;
     private readonly ISigner _signer;
-    private readonly PublisherPatience _patience;
+    private readonly PublisherTimeouts _timeouts;
     private readonly PublisherJournal? _journal;
     private readonly Func<ulong> _random;
     private readonly IPublisherOutputs _outputs;
@@ -46,27 +46,27 @@ internal sealed class PublisherDriver
     /// <param name="topic">Where it publishes.</param>
     /// <param name="signer">Holds the publisher's key.</param>
     /// <param name="scheme">Verifies signatures.</param>
-    /// <param name="patience">In ticks of <see cref="OnTick"/>.</param>
+    /// <param name="timeouts">In ticks of <see cref="OnTick"/>.</param>
     /// <param name="journal">P2; without one each start opens a new incarnation, or claims a released one (P9).</param>
     /// <param name="random">Random bits for incarnations.</param>
     /// <param name="nowMs">The clock. Unit: milliseconds since 1970.</param>
     /// <param name="outputs">Performs what is decided.</param>
     public PublisherDriver(
-        Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherPatience patience, PublisherJournal? journal, Func<ulong> random, long nowMs, IPublisherOutputs outputs)
+        Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherTimeouts timeouts, PublisherJournal? journal, Func<ulong> random, long nowMs, IPublisherOutputs outputs)
     {
         _scheme = scheme;
         _topic = topic;
         _signer = signer;
-        _patience = patience;
+        _timeouts = timeouts;
         _journal = journal;
         _random = random;
-        _sayAt = patience.ResendFirstTicks;
-        _backoff = new IncarnationBackoff(patience.RetiredTicks);
+        _sayAt = timeouts.ResendFirstTicks;
+        _backoff = new IncarnationBackoff(timeouts.RetiredTicks);
         _outputs = outputs;
         _stream = new CurrentStream(_effects);
         _sessions = NewSessions(committee);
-        _recovery = new PublisherRecovery(committee, topic, signer, scheme, patience, journal, _sessions.Certificates, outputs);
-        _opener = new StreamOpener(_stream, _recovery, journal, signer, patience, random, outputs) { Sessions = _sessions, NowMs = nowMs };
+        _recovery = new PublisherRecovery(committee, topic, signer, scheme, timeouts, journal, _sessions.Certificates, outputs);
+        _opener = new StreamOpener(_stream, _recovery, journal, signer, timeouts, random, outputs) { Sessions = _sessions, NowMs = nowMs };
     }
 
     /// <summary>The stream that submissions go to now; null while the witnesses are asked (P7). On any thread.</summary>
@@ -311,9 +311,9 @@ internal sealed class PublisherDriver
     /// <summary>After a crash and a purge, a batch without its certificate would be published again.</summary>
     private bool MustSaveCertificates => _ticks - _certifiedAt >= IdleTicks && MayBePurged?.Invoke() == true;
 
-    private PublisherSessions NewSessions(Committee committee) => new(committee, _topic, _signer.PublicKey, _scheme, _patience.RetiredTicks, IsCovered);
+    private PublisherSessions NewSessions(Committee committee) => new(committee, _topic, _signer.PublicKey, _scheme, _timeouts.RetiredTicks, IsCovered);
 
-    private StreamClaims? NewClaims() => Reuse == StreamReuse.None ? null : new(_sessions, _recovery.IsOwnAndOpen, _patience, _random, _outputs);
+    private StreamClaims? NewClaims() => Reuse == StreamReuse.None ? null : new(_sessions, _recovery.IsOwnAndOpen, _timeouts, _random, _outputs);
 
     private void On(StreamId stream, Action<PublisherRole, PublisherEffects> input)
     {

@@ -70,7 +70,7 @@ internal sealed class PublisherLoop : IPublisherOutputs
         _handOver = new HandOverDelay(committee.Limits.WindowSlots);
         _onWoken = _ => Volatile.Write(ref _isWoken, 0);
         _driver = new PublisherDriver(
-            committee, topic, signer, RememberedSignatures.Instance, PublisherPatience.Default, journal,
+            committee, topic, signer, RememberedSignatures.Instance, PublisherTimeouts.Default, journal,
             () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), _time.WallMs, this)
         {
             Reuse = reuse,

@@ -19,7 +19,7 @@ internal sealed class PublisherRecovery
     private readonly Topic _topic;
     private readonly ISigner _signer;
     private readonly ISignatureScheme _scheme;
-    private readonly PublisherPatience _patience;
+    private readonly PublisherTimeouts _timeouts;
     private PublisherReplay? _journal; // null, too, when it is of no use
     private readonly IPublisherOutputs _outputs;
     private readonly FinishingStreams _finishing;
@@ -34,18 +34,18 @@ internal sealed class PublisherRecovery
     private ulong? _closedUpTo; // never below the purge
     private Incarnation _above; // the incarnation of a journal that was set aside, whose number must not come back
 
-    public PublisherRecovery(Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherPatience patience, PublisherJournal? journal, AckVerifier acks, IPublisherOutputs outputs)
+    public PublisherRecovery(Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherTimeouts timeouts, PublisherJournal? journal, AckVerifier acks, IPublisherOutputs outputs)
     {
         _committee = committee;
         _topic = topic;
         _signer = signer;
         _scheme = scheme;
-        _patience = patience;
+        _timeouts = timeouts;
         _journal = journal?.Found;
         _refused = _journal?.Refused ?? new RefusedBatches();
         _outputs = outputs;
         _questions = new int[CommitteeSize.Max];
-        _inquiry = new Inquiry(committee, patience);
+        _inquiry = new Inquiry(committee, timeouts);
         BatchVerifier batches = new(committee.Cluster, committee.Limits, scheme);
         _finishing = new FinishingStreams(committee, batches, outputs);
         if (journal?.Found.Incarnation is { } incarnation)
@@ -134,7 +134,7 @@ internal sealed class PublisherRecovery
         if (next.EraStart > _committee.EraStart)
         {
             // B5: what the witnesses have shown or purged before may be lost.
-            _inquiry = new Inquiry(next, _patience);
+            _inquiry = new Inquiry(next, _timeouts);
             _finishing.End();
             _linkTarget = null;
             _purgedUpTo = null;
@@ -311,7 +311,7 @@ internal sealed class PublisherRecovery
                     held.Add(batch);
                 }
 
-                PublisherRole role = new(_committee, shown.Header, _signer, _patience);
+                PublisherRole role = new(_committee, shown.Header, _signer, _timeouts);
                 role.Restore(shown.Certificate, held);
                 foreach ((WitnessIndex witness, VerifiedCertificate tip) in shown.Tips())
                 {

@@ -15,7 +15,7 @@ namespace Bft.Client;
 /// <param name="random">Gives random bits for nonces.</param>
 /// <param name="outputs">Sends the requests.</param>
 internal sealed class StreamClaims(
-    PublisherSessions sessions, Predicate<Release> isValid, PublisherPatience timeouts, Func<ulong> random, IPublisherOutputs outputs)
+    PublisherSessions sessions, Predicate<Release> isValid, PublisherTimeouts timeouts, Func<ulong> random, IPublisherOutputs outputs)
 {
     private readonly Committee _committee = sessions.Committee;
     private readonly ReleaseOffers _offers = new(sessions.Committee.Size, timeouts.SpareStreams, isValid, random);

@@ -10,7 +10,7 @@ namespace Bft.Client;
 /// <summary>Opens a publisher's first stream and each later one, and carries the uncertified batches over into it.</summary>
 /// <remarks>The driver decides when. <see cref="PublisherStart"/> decides which stream the first one is.</remarks>
 internal sealed class StreamOpener(
-    CurrentStream stream, PublisherRecovery recovery, PublisherJournal? journal, ISigner signer, PublisherPatience timeouts,
+    CurrentStream stream, PublisherRecovery recovery, PublisherJournal? journal, ISigner signer, PublisherTimeouts timeouts,
     Func<ulong> random, IPublisherOutputs outputs)
 {
     /// <summary>The sessions with the newest committee.</summary>

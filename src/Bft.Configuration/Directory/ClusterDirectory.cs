@@ -21,7 +21,7 @@ public sealed class ClusterDirectory
 
     /// <summary>The clients whose keys count, by name.</summary>
     public IEnumerable<DirectoryClient> Clients =>
-        All<DirectoryClient>().Where(client => ClaimOf(client.Key)?.Client is not null);
+        All<DirectoryClient>().Where(client => RegistrationOf(client.Key)?.Client is not null);
 
     /// <summary>The entries for topics, by name.</summary>
     public IEnumerable<DirectoryTopic> Topics => All<DirectoryTopic>();
@@ -66,15 +66,15 @@ public sealed class ClusterDirectory
     internal ClusterDirectory With(Organisation organisation, OrganisationEntries entries) =>
         new(Ownership, new(_entries, StringComparer.Ordinal) { [organisation.Name] = entries }) { Promises = Promises, Void = Void };
 
-    internal KeyClaim? ClaimOf(PublicKey key)
+    internal KeyRegistration? RegistrationOf(PublicKey key)
     {
-        KeyClaim? claim = null;
+        KeyRegistration? registration = null;
         foreach (OrganisationEntries entries in _entries.Values)
         {
-            claim = entries.ClaimOf(key)?.Beside(claim) ?? claim;
+            registration = entries.RegistrationOf(key)?.Beside(registration) ?? registration;
         }
 
-        return claim;
+        return registration;
     }
 
     /// <inheritdoc cref="OrganisationEntries.HasNamed"/>
@@ -92,7 +92,7 @@ public sealed class ClusterDirectory
         _entries.Values.SelectMany(entries => entries.NamesEverGiven());
 
     internal ClientEntry? ClientOf(PublicKey key) =>
-        Ownership.Admins.GetValueOrDefault(key) ?? (ClaimOf(key)?.Client is not { } client ? null
+        Ownership.Admins.GetValueOrDefault(key) ?? (RegistrationOf(key)?.Client is not { } client ? null
         : new ClientEntry(client.Name, key)
         {
             Organisation = DirectoryNames.OrganisationOf(client.Name),
@@ -224,7 +224,7 @@ public sealed class ClusterDirectory
         read is not { Problem: null, Entry: { } entry and not Removal } ? read
         : EntriesOf(ManagedBy(read.Signer)?.Name)?.Excess.Contains(entry.Id) == true
             ? read with { Problem = "The organisation has too many entries." }
-        : entry is DirectoryClient client && ClaimOf(client.Key) is { Name: null }
+        : entry is DirectoryClient client && RegistrationOf(client.Key) is { Name: null }
             ? read with { Problem = "The key has signed for several names." }
         : read;
 

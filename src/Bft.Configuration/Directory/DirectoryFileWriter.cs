@@ -21,7 +21,7 @@ internal static class DirectoryFileWriter
             [.. (directory.EntriesOf(organisation.Name)?.Entries ?? [])
                 .OrderBy(entry => entry.Name, StringComparer.Ordinal)];
         return $"organisation: {Quoted(organisation.Name)}\n"
-            + Section("clients", all.OfType<DirectoryClient>().Where(client => directory.ClaimOf(client.Key)?.Client is not null)
+            + Section("clients", all.OfType<DirectoryClient>().Where(client => directory.RegistrationOf(client.Key)?.Client is not null)
                 .Select(client => $"- {{{KeyFields(client)}{RatesOf(client)}}}"))
             + Section("topics", all.OfType<DirectoryTopic>().Select(topic =>
                 $"{Quoted(topic.Name)}: {{publish: {List(topic.Publishers)}, read: {List(topic.Readers)}{RetentionOf(topic)}"

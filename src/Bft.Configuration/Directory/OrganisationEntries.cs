@@ -9,7 +9,7 @@ namespace Bft.Configuration;
 internal sealed class OrganisationEntries
 {
     private readonly Dictionary<EntryId, SignedRecord> _records = [];
-    private readonly Dictionary<PublicKey, KeyClaim> _keys = [];
+    private readonly Dictionary<PublicKey, KeyRegistration> _keys = [];
     private readonly Dictionary<string, DirectoryTopic> _prefixes = new(StringComparer.Ordinal);
     private readonly List<TopicConsumers> _holds = [];
     private readonly HashSet<string> _consumers = new(StringComparer.Ordinal);
@@ -39,7 +39,7 @@ internal sealed class OrganisationEntries
         {
             if (NameProof.Of(entry) is var (key, _))
             {
-                _keys[key] = new KeyClaim(entry.Name, entry as DirectoryClient).Beside(_keys.GetValueOrDefault(key));
+                _keys[key] = new KeyRegistration(entry.Name, entry as DirectoryClient).Beside(_keys.GetValueOrDefault(key));
             }
             else if (entry.Name.EndsWith('*') && AsTopic(entry) is { } topic)
             {
@@ -54,7 +54,7 @@ internal sealed class OrganisationEntries
 
         _prefixLengths = [.. _prefixes.Keys.Select(prefix => prefix.Length).Distinct().OrderDescending()];
         _otherNames = (history ?? []).Select(record => record.Entry)
-            .Where(entry => NameProof.Of(entry) is var (key, _) && ClaimOf(key)?.Name != entry.Name)
+            .Where(entry => NameProof.Of(entry) is var (key, _) && RegistrationOf(key)?.Name != entry.Name)
             .Where(entry => DirectoryNames.OrganisationOf(entry.Name) == organisation.Name)
             .Where(entry => DirectoryNames.WhyNoClient(entry.Name) is null)
             .ToLookup(entry => NameProof.Of(entry)!.Value.Key, entry => entry.Name);
@@ -90,7 +90,7 @@ internal sealed class OrganisationEntries
 
     public bool HasEverHeld(string topic) => _holds.Exists(held => TopicPatterns.Covers(held.Name, topic));
 
-    public KeyClaim? ClaimOf(PublicKey key) => _keys.GetValueOrDefault(key);
+    public KeyRegistration? RegistrationOf(PublicKey key) => _keys.GetValueOrDefault(key);
 
     /// <summary>D8: tells whether a record has ever given this key a name, whatever became of that record.</summary>
     public bool HasNamed(PublicKey key) => _keys.ContainsKey(key) || _otherNames.Contains(key);
@@ -158,11 +158,11 @@ internal readonly record struct SignedRecord(DirectoryRecord Record, PublicKey A
 /// <summary>D4: what the entries say about one key.</summary>
 /// <param name="Name">Its name, or null if it has signed for several.</param>
 /// <param name="Client">Its entry, or null if it is retired or has several names.</param>
-internal sealed record KeyClaim(string? Name, DirectoryClient? Client)
+internal sealed record KeyRegistration(string? Name, DirectoryClient? Client)
 {
-    public KeyClaim Beside(KeyClaim? other) => other is null ? this :
+    public KeyRegistration Beside(KeyRegistration? other) => other is null ? this :
 #if PLANTED
         Planted.Is("directory-retired-key-returns") ? (Client is null ? other : this) :
 #endif
-        new KeyClaim(other.Name == Name ? Name : null, null);
+        new KeyRegistration(other.Name == Name ? Name : null, null);
 }

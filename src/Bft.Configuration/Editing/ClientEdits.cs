@@ -132,7 +132,7 @@ internal sealed class ClientEdits(DirectoryEdit edit, EditDraft draft)
     private string? WhyNotItsKey(DirectoryEntry entry, PublicKey key) =>
         (_newKeys.GetValueOrDefault(key) ?? draft.Cluster.NameOf(key)) is { } other && other != entry.Name
             ? KeyIsTaken(entry.Name, other)
-        : draft.Cluster.Directory.ClaimOf(key) is { Name: null }
+        : draft.Cluster.Directory.RegistrationOf(key) is { Name: null }
             ? $"The key of {entry.Name} has signed for several names, so it counts for none."
         : DirectoryCodec.AreEqual(entry, draft.Before(entry.Id)) || NameProof.Holds(entry, draft.Cluster.Committee.Cluster, edit.Scheme) ? null
         : $"The key has not signed for the name {entry.Name} in this cluster. Its owner makes the entry with "

@@ -88,7 +88,7 @@ internal sealed class EditRecords(DirectoryEdit edit, EditDraft draft)
             !DirectoryCodec.AreEqual(entry, entries?.Records.GetValueOrDefault(entry.Id).Record?.Entry)
                 || (published is null && entries!.Excess.Contains(entry.Id))
             || (entry is DirectoryClient client && edit.Clients.IsNewKey(client.Key)
-                && after.ClaimOf(client.Key)?.Client is null));
+                && after.RegistrationOf(client.Key)?.Client is null));
         return lost is null ? null
             : $"Another change was made at the same time, and this one does not count: {lost.Describe()}. Check the entry, and try again.";
     }

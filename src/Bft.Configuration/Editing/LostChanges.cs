@@ -94,7 +94,7 @@ internal static class LostChanges
         return record.Entry switch
         {
             Removal removal => removal.StaysClosed || now?.Find(removal.Kind, removal.Name) is not (null or Removal),
-            RetiredKey retired => now?.ClaimOf(retired.Key)?.Client is not null,
+            RetiredKey retired => now?.RegistrationOf(retired.Key)?.Client is not null,
             TopicClosing or TopicPromise or Confirmation => false,
 
             // The end of an order and the purge of its topic repeat this. On its own, it would hit the order that goes on.

@@ -14,7 +14,7 @@ internal sealed class KnownClients(ClusterFile file, ClusterDirectory directory)
 
     /// <summary>Returns the name of the client that has or had this key, or null if there is none.</summary>
     public string? NameOf(PublicKey key) => ClientOf(key)?.Name
-        ?? (directory.ClaimOf(key)?.Name is { } former && !file.ClientsByName.ContainsKey(former) ? former : null);
+        ?? (directory.RegistrationOf(key)?.Name is { } former && !file.ClientsByName.ContainsKey(former) ? former : null);
 
     /// <summary>Returns a key's name, or else its first digits.</summary>
     public string LabelOf(PublicKey key) => NameOf(key) ?? key.ToString()[..8];

@@ -158,7 +158,7 @@ public static class ProgressExtensions
         }
 
         await Version1Migration.RunAsync(bus.Client, jobs, log, cancellationToken).ConfigureAwait(false);
-        return (await Backlog.CountAsync(bus, jobs, group, log.ProgressOf(subject), Backlog.DefaultReadBytesMax, cancellationToken)
+        return (await OpenJobCount.CountAsync(bus, jobs, group, log.ProgressOf(subject), OpenJobCount.DefaultReadBytesMax, cancellationToken)
             .ConfigureAwait(false)).Streams;
     }
 }

@@ -97,7 +97,7 @@ internal sealed class DirectoryMemory(long bytesMax)
     /// <summary>Tells whether an entry brings a name or key that the directory lacks, or is larger than the present one.</summary>
     private static bool IsNew(DirectoryEntry entry, OrganisationEntries? present) =>
         NameProof.Of(entry) is var (key, _)
-            ? present?.ClaimOf(key)?.Name != entry.Name
+            ? present?.RegistrationOf(key)?.Name != entry.Name
             : RecordMemory.Of(entry) > RecordMemory.Of(present?.Records.GetValueOrDefault(entry.Id).Record?.Entry);
 
     /// <summary>The last quarter is kept from additions, so that a full organisation can still purge.</summary>

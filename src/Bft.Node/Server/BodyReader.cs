@@ -46,10 +46,10 @@ internal sealed class BodyReader(PipeReader inner, ConnectionState state, int st
 
     /// <summary>A message has been under way for longer than its length explains, and has stopped growing.</summary>
     /// <remarks>One slow line carries all calls of a client to all witnesses, so each call may get very little of it.</remarks>
-    public bool IsOverdue(long nowMs, TimeSpan patience) =>
+    public bool IsOverdue(long nowMs, TimeSpan timeout) =>
         Volatile.Read(ref _unfinishedSince) is > 0 and long since
-        && nowMs - since > (long)patience.TotalMilliseconds + (Volatile.Read(ref _unfinished) * 1000 / SlowestBytesPerSecond)
-        && (_caller is null || nowMs - Volatile.Read(ref _grewAt) > (long)patience.TotalMilliseconds);
+        && nowMs - since > (long)timeout.TotalMilliseconds + (Volatile.Read(ref _unfinished) * 1000 / SlowestBytesPerSecond)
+        && (_caller is null || nowMs - Volatile.Read(ref _grewAt) > (long)timeout.TotalMilliseconds);
 
     protected override void OnArrived(in ReadOnlySequence<byte> bytes)
     {

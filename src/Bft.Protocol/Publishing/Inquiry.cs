@@ -7,7 +7,7 @@ namespace Bft.Protocol.Publishing;
 /// <summary>P7: asks the witnesses for our live incarnations in a topic and the highest certified one, and gathers what they prove.</summary>
 internal sealed class Inquiry
 {
-    private readonly PublisherPatience _patience;
+    private readonly PublisherTimeouts _timeouts;
     private readonly SortedDictionary<Incarnation, ShownStream> _shown = []; // bound: each is proven by an original of our own
     private Committee _committee;
     private BackOff[] _retries;
@@ -16,12 +16,12 @@ internal sealed class Inquiry
     private WitnessSet _answered;
     private long _now;
 
-    public Inquiry(Committee committee, PublisherPatience patience)
+    public Inquiry(Committee committee, PublisherTimeouts timeouts)
     {
         ArgumentNullException.ThrowIfNull(committee);
-        ArgumentNullException.ThrowIfNull(patience);
+        ArgumentNullException.ThrowIfNull(timeouts);
         _committee = committee;
-        _patience = patience;
+        _timeouts = timeouts;
         _retries = NewRetries();
     }
 
@@ -163,5 +163,5 @@ internal sealed class Inquiry
         }
     }
 
-    private BackOff[] NewRetries() => [.. Enumerable.Repeat(new BackOff(_patience.ResendFirstTicks, _patience.ResendMaxTicks), _committee.IndexEnd)];
+    private BackOff[] NewRetries() => [.. Enumerable.Repeat(new BackOff(_timeouts.ResendFirstTicks, _timeouts.ResendMaxTicks), _committee.IndexEnd)];
 }

@@ -37,7 +37,7 @@ internal enum PublisherIgnored
     /// <summary>An ack of another batch in a slot of ours; without an original signed by us it proves nothing (P6).</summary>
     OtherDigest,
 
-    /// <summary>A refusal that shows nothing and asks for nothing but patience.</summary>
+    /// <summary>A refusal that shows nothing and asks only for a later try.</summary>
     ProvesNothing,
 }
 

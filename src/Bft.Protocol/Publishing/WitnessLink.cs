@@ -4,10 +4,10 @@ using Bft.Protocol.Model;
 namespace Bft.Protocol.Publishing;
 
 /// <summary>What a publisher knows about one witness.</summary>
-internal sealed class WitnessLink(WitnessIndex witness, PublisherPatience patience)
+internal sealed class WitnessLink(WitnessIndex witness, PublisherTimeouts timeouts)
 {
-    private BackOff _resend = new(patience.ResendFirstTicks, patience.ResendMaxTicks);
-    private BackOff _handOver = new(patience.HandOverTicks, patience.ResendMaxTicks);
+    private BackOff _resend = new(timeouts.ResendFirstTicks, timeouts.ResendMaxTicks);
+    private BackOff _handOver = new(timeouts.HandOverTicks, timeouts.ResendMaxTicks);
     private long _connectedAt;
     private long _resentAt;
     private long _answerTicks; // that an ack took lately
@@ -20,10 +20,10 @@ internal sealed class WitnessLink(WitnessIndex witness, PublisherPatience patien
     public Sequence? Tip { get; private set; }
 
     /// <summary>P3: how long a batch may be on its way. Where acks take long since there is much to do, sending all again only makes more of it.</summary>
-    public int PatienceTicks => (int)Math.Clamp(2 * _answerTicks, patience.ResendFirstTicks, patience.ResendMaxTicks);
+    public int TimeoutTicks => (int)Math.Clamp(2 * _answerTicks, timeouts.ResendFirstTicks, timeouts.ResendMaxTicks);
 
     /// <summary>P5: a tip takes about as long.</summary>
-    private int HandOverPatienceTicks => (int)Math.Clamp(_answerTicks, patience.HandOverTicks, patience.ResendMaxTicks);
+    private int HandOverTimeoutTicks => (int)Math.Clamp(_answerTicks, timeouts.HandOverTicks, timeouts.ResendMaxTicks);
 
     /// <summary>S5: the lowest slot for which the witness had no room, until it acks that or a later one.</summary>
     public Sequence? NoRoomFrom { get; set; }
@@ -38,7 +38,7 @@ internal sealed class WitnessLink(WitnessIndex witness, PublisherPatience patien
         // Since it was sent last: what was lost before says nothing of how long an ack takes.
         long took = now - Math.Max(sent.DurableAt ?? now, Math.Max(_connectedAt, _resentAt));
         _answerTicks = Math.Max(took, ((7 * _answerTicks) + took) / 8);
-        _resend.Reset(now, PatienceTicks);
+        _resend.Reset(now, TimeoutTicks);
     }
 
     /// <summary>S5: the witness is alive, so the next try does not wait longer than the last.</summary>
@@ -49,7 +49,7 @@ internal sealed class WitnessLink(WitnessIndex witness, PublisherPatience patien
             NoRoomFrom = refused;
         }
 
-        _resend.Limit(now, patience.ResendFirstTicks);
+        _resend.Limit(now, timeouts.ResendFirstTicks);
     }
 
     public void OnResent(long now)
@@ -64,8 +64,8 @@ internal sealed class WitnessLink(WitnessIndex witness, PublisherPatience patien
     {
         IsConnected = true;
         _connectedAt = now;
-        _resend.Reset(now, PatienceTicks);
-        _handOver.Reset(now, HandOverPatienceTicks);
+        _resend.Reset(now, TimeoutTicks);
+        _handOver.Reset(now, HandOverTimeoutTicks);
     }
 
     public void OnTip(Sequence tip, long now)
@@ -73,7 +73,7 @@ internal sealed class WitnessLink(WitnessIndex witness, PublisherPatience patien
         if (Tip is null || Tip < tip)
         {
             Tip = tip;
-            _handOver.Reset(now, HandOverPatienceTicks);
+            _handOver.Reset(now, HandOverTimeoutTicks);
         }
     }
 }

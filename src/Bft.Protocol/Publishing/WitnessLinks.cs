@@ -5,10 +5,10 @@ using Bft.Protocol.Verification;
 namespace Bft.Protocol.Publishing;
 
 /// <summary>What goes to which witness, and when again: batches until they are certified (P3), certificates until n − f witnesses show them (P5).</summary>
-internal sealed class WitnessLinks(Committee committee, PublisherPatience patience, SendWindow window)
+internal sealed class WitnessLinks(Committee committee, PublisherTimeouts timeouts, SendWindow window)
 {
-    private readonly WitnessLink[] _links = [.. committee.Members.Select(witness => new WitnessLink(witness, patience))];
-    private readonly HandOverQueue _handOvers = new(committee, patience.HandOverTicks);
+    private readonly WitnessLink[] _links = [.. committee.Members.Select(witness => new WitnessLink(witness, timeouts))];
+    private readonly HandOverQueue _handOvers = new(committee, timeouts.HandOverTicks);
     private bool _isSilent;
 
     /// <summary>The highest slot that f + 1 witnesses show, so that a correct one stores it.</summary>
@@ -25,7 +25,7 @@ internal sealed class WitnessLinks(Committee committee, PublisherPatience patien
     /// <summary>E9: returns links to the next committee, which is handed the certificates that still wait.</summary>
     public WitnessLinks For(Committee next, long now)
     {
-        WitnessLinks links = new(next, patience, window) { _isSilent = _isSilent };
+        WitnessLinks links = new(next, timeouts, window) { _isSilent = _isSilent };
         foreach (VerifiedCertificate certificate in _handOvers.Certificates)
         {
             links.OnCertificate(certificate, now);
@@ -128,7 +128,7 @@ internal sealed class WitnessLinks(Committee committee, PublisherPatience patien
         foreach (SentBatch sent in window.Batches)
         {
             // What was sent just now may still be on its way.
-            if (sent.DurableAt + link.PatienceTicks <= now)
+            if (sent.DurableAt + link.TimeoutTicks <= now)
             {
                 Send(sent, link, effects);
             }

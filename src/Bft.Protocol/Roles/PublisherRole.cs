@@ -13,7 +13,7 @@ internal sealed class PublisherRole
 {
     private readonly ISigner _signer;
     private readonly SendWindow _window;
-    private readonly PublisherPatience _patience;
+    private readonly PublisherTimeouts _timeouts;
     private Committee _committee;
     private AckCollector _acks;
     private WitnessLinks _links;
@@ -25,18 +25,18 @@ internal sealed class PublisherRole
     /// <param name="committee">The witnesses.</param>
     /// <param name="header">The stream.</param>
     /// <param name="signer">Holds the header's publisher key.</param>
-    /// <param name="patience">When it sends again, and gives up.</param>
+    /// <param name="timeouts">When it sends again, and gives up.</param>
     /// <param name="link">What sequence 0 of a fresh incarnation follows: nothing, or a batch of a lower one (P7).</param>
     /// <exception cref="ArgumentException">The parts do not fit each other.</exception>
-    public PublisherRole(Committee committee, StreamHeader header, ISigner signer, PublisherPatience patience, Ancestor link = default)
+    public PublisherRole(Committee committee, StreamHeader header, ISigner signer, PublisherTimeouts timeouts, Ancestor link = default)
     {
         ArgumentNullException.ThrowIfNull(committee);
         ArgumentNullException.ThrowIfNull(header);
         ArgumentNullException.ThrowIfNull(signer);
-        ArgumentNullException.ThrowIfNull(patience);
-        if (patience.WhyIllegal() is { } reason)
+        ArgumentNullException.ThrowIfNull(timeouts);
+        if (timeouts.WhyIllegal() is { } reason)
         {
-            throw new ArgumentException(reason, nameof(patience));
+            throw new ArgumentException(reason, nameof(timeouts));
         }
 
         if (header.Cluster != committee.Cluster || header.Publisher != signer.PublicKey)
@@ -51,11 +51,11 @@ internal sealed class PublisherRole
 
         _committee = committee;
         _signer = signer;
-        _patience = patience;
+        _timeouts = timeouts;
         _window = new SendWindow(committee.Limits);
         _acks = new AckCollector(committee);
-        _links = new WitnessLinks(committee, patience, _window);
-        _retiredCalls = new RetiredCalls(committee.Size, patience.RetiredTicks);
+        _links = new WitnessLinks(committee, timeouts, _window);
+        _retiredCalls = new RetiredCalls(committee.Size, timeouts.RetiredTicks);
         _ancestor = link;
         Header = header;
     }
@@ -224,7 +224,7 @@ internal sealed class PublisherRole
         _committee = next;
         _acks = new AckCollector(next);
         _links = _links.For(next, _now);
-        _retiredCalls = new RetiredCalls(next.Size, _patience.RetiredTicks);
+        _retiredCalls = new RetiredCalls(next.Size, _timeouts.RetiredTicks);
         foreach (SentBatch sent in _window.Batches)
         {
             sent.ForgetAnswers();

@@ -8,7 +8,7 @@ namespace Bft.Client.Tests.Connections;
 
 public sealed class FullWitnessesTests
 {
-    private readonly FullWitnesses _full = new(enough: 2, patience: 30);
+    private readonly FullWitnesses _full = new(enough: 2, timeout: 30);
 
     [Fact]
     public void It_is_over_when_enough_witnesses_refuse_for_long_enough()

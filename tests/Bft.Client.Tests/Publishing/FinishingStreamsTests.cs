@@ -134,7 +134,7 @@ public sealed class FinishingStreamsTests : IDisposable
         _streams.OnConnected(new WitnessIndex(2));
         _streams.OnDisconnected(new WitnessIndex(2));
         _sent.Batches.Clear();
-        Tick(PublisherPatience.Default.ResendFirstTicks);
+        Tick(PublisherTimeouts.Default.ResendFirstTicks);
 
         Assert.Equal([1], _sent.Batches.Select(sent => sent.To.Value));
         Assert.Equal([1], _sent.Frames.Where(sent => sent.Frame is FetchFrame).Select(sent => sent.To.Value).Distinct());
@@ -148,7 +148,7 @@ public sealed class FinishingStreamsTests : IDisposable
         _streams.OnConnected(new WitnessIndex(2));
 
         _streams.OnAcks([.. _cluster.Quorum.Select(witness => _cluster.Ack(witness, held.Reference))]);
-        Tick(PublisherPatience.Default.HandOverTicks);
+        Tick(PublisherTimeouts.Default.HandOverTicks);
 
         Assert.True(SharedBodies.IsGivenBack((SharedBody)held.BodyOwner!));
         Assert.Equal([1, 2], _sent.Frames.Where(sent => sent.Frame is CertifiedFrame).Select(sent => sent.To.Value));
@@ -182,7 +182,7 @@ public sealed class FinishingStreamsTests : IDisposable
         Assert.True(SharedBodies.IsGivenBack((SharedBody)held.BodyOwner!));
     }
 
-    private PublisherRole RoleOf(TestStream stream) => new(_cluster.Committee, stream.Header, stream.Signer, new PublisherPatience());
+    private PublisherRole RoleOf(TestStream stream) => new(_cluster.Committee, stream.Header, stream.Signer, new PublisherTimeouts());
 
     /// <summary>A stream of which one batch is here, and of the next one the statement alone.</summary>
     private (TestStream Stream, VerifiedBatch Held) AddOne()

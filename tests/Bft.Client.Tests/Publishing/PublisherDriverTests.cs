@@ -14,7 +14,7 @@ namespace Bft.Client.Tests.Publishing;
 /// <summary>The driver with nobody around it: frames in, frames out.</summary>
 public sealed class PublisherDriverTests : IAsyncDisposable
 {
-    private static readonly PublisherPatience Patience = new() { ResendFirstTicks = 10, ResendMaxTicks = 40, HandOverTicks = 5, RetiredTicks = 50 };
+    private static readonly PublisherTimeouts Patience = new() { ResendFirstTicks = 10, ResendMaxTicks = 40, HandOverTicks = 5, RetiredTicks = 50 };
     private static readonly Topic Topic = new("orders");
 
     private readonly LocalCluster _cluster = new();

@@ -13,7 +13,7 @@ namespace Bft.Client.Tests.Publishing;
 /// <summary>What a publisher's driver makes of certificates, tips and refusals, its witnesses' and its earlier runs'.</summary>
 public sealed class PublisherProgressTests : IDisposable
 {
-    private static readonly PublisherPatience Patience = new() { RetiredTicks = 5 };
+    private static readonly PublisherTimeouts Patience = new() { RetiredTicks = 5 };
 
     private readonly TestCluster _cluster = new();
     private readonly Ed25519Signer _signer = TestCluster.SignerOf('p', 0);

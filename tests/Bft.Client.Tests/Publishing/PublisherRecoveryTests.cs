@@ -121,7 +121,7 @@ public sealed class PublisherRecoveryTests : IDisposable
         }
 
         Assert.True(runs.IsAnswered);
-        runs.Leave(new(_cluster.Committee, _stream.Header, _stream.Signer, new PublisherPatience()), covered: null);
+        runs.Leave(new(_cluster.Committee, _stream.Header, _stream.Signer, new PublisherTimeouts()), covered: null);
         Assert.False(runs.IsAnswered);
     }
 
@@ -131,7 +131,7 @@ public sealed class PublisherRecoveryTests : IDisposable
         PublisherRecovery runs = Runs([]);
         VerifiedBatch covered = _stream.Append();
 
-        runs.Leave(new(_cluster.Committee, _stream.Header, _stream.Signer, new PublisherPatience()), _cluster.Certify(covered.Reference));
+        runs.Leave(new(_cluster.Committee, _stream.Header, _stream.Signer, new PublisherTimeouts()), _cluster.Certify(covered.Reference));
 
         Assert.Equal(Ancestor.Link(_stream.Header.Incarnation, Sequence.Zero, covered.Digest), runs.Succeed().Link);
     }
@@ -144,7 +144,7 @@ public sealed class PublisherRecoveryTests : IDisposable
         Show(runs, 0);
         runs.OnDisconnected(new WitnessIndex(2));
         _sent.Frames.Clear();
-        for (int tick = 0; tick < PublisherPatience.Default.ResendFirstTicks; tick++)
+        for (int tick = 0; tick < PublisherTimeouts.Default.ResendFirstTicks; tick++)
         {
             runs.OnTick();
         }
@@ -162,12 +162,12 @@ public sealed class PublisherRecoveryTests : IDisposable
         Show(runs, 0, [tip], batch);
         runs.Succeed();
         runs.FinishShown(Current);
-        Assert.Equal([1, 2, 3], HandedTo(PublisherPatience.Default.HandOverTicks));
+        Assert.Equal([1, 2, 3], HandedTo(PublisherTimeouts.Default.HandOverTicks));
 
         Show(runs, 1, [tip], batch);
         Show(runs, 2, [tip], batch);
 
-        Assert.Empty(HandedTo(PublisherPatience.Default.ResendMaxTicks));
+        Assert.Empty(HandedTo(PublisherTimeouts.Default.ResendMaxTicks));
 
         int[] HandedTo(int ticks)
         {
@@ -257,7 +257,7 @@ public sealed class PublisherRecoveryTests : IDisposable
         }
 
         _journal = Open();
-        return new PublisherRecovery(_cluster.Committee, _stream.Header.Topic, _stream.Signer, Ed25519.Instance, new PublisherPatience(), _journal, _cluster.Acks, _sent);
+        return new PublisherRecovery(_cluster.Committee, _stream.Header.Topic, _stream.Signer, Ed25519.Instance, new PublisherTimeouts(), _journal, _cluster.Acks, _sent);
     }
 
     /// <summary>Another incarnation would have to be above it, and no witness would take that for days. One witness may keep such a run alone, and show it for ever.</summary>
@@ -282,7 +282,7 @@ public sealed class PublisherRecoveryTests : IDisposable
         }
 
         _journal = Open();
-        PublisherRecovery runs = new(_cluster.Committee, ahead.Header.Topic, ahead.Signer, Ed25519.Instance, new PublisherPatience(), _journal, _cluster.Acks, _sent);
+        PublisherRecovery runs = new(_cluster.Committee, ahead.Header.Topic, ahead.Signer, Ed25519.Instance, new PublisherTimeouts(), _journal, _cluster.Acks, _sent);
         for (int witness = 0; witness < witnesses; witness++)
         {
             Show(runs, witness, batches[0]);

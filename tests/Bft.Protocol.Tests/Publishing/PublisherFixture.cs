@@ -11,7 +11,7 @@ namespace Bft.Protocol.Tests.Publishing;
 /// <summary>One publisher role with a real committee around it.</summary>
 public abstract class PublisherFixture : IDisposable
 {
-    private protected static readonly PublisherPatience Patience = new() { ResendFirstTicks = 10, ResendMaxTicks = 40, HandOverTicks = 5, RetiredTicks = 50 };
+    private protected static readonly PublisherTimeouts Patience = new() { ResendFirstTicks = 10, ResendMaxTicks = 40, HandOverTicks = 5, RetiredTicks = 50 };
 
     protected PublisherFixture()
     {

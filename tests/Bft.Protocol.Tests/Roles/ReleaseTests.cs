@@ -33,7 +33,7 @@ public sealed class ReleaseTests : IDisposable
     [InlineData(16, 1, 1, false)]
     public void P9_a_lower_stream_is_taken_only_if_16_of_one_day_lie_unused(int streams, int hoursApart, int witnesses, bool isTaken)
     {
-        ReleaseOffers offers = new(_cluster.Committee.Size, PublisherPatience.Default.SpareStreams, _ => true, () => 0);
+        ReleaseOffers offers = new(_cluster.Committee.Size, PublisherTimeouts.Default.SpareStreams, _ => true, () => 0);
         Release[] free =
         [
             .. Enumerable.Range(1, streams).Select(i => _release with { Incarnation = new((ulong)(i * hoursApart) * 3_600_000, 0) }),

@@ -17,7 +17,7 @@ public sealed class OwnBoundsTests
     public void No_checker_uses_a_threshold_limit_or_verifier_of_the_product()
     {
         Regex product = new(
-            @"\b(Committee(Size)?|\w+Limits|AheadMax|PublisherPatience|\w+Options|(Ack|Batch|Evidence|Receipt)Verifier|Merkle(Tree)?|DecodedBody)[.(]",
+            @"\b(Committee(Size)?|\w+Limits|AheadMax|PublisherTimeouts|\w+Options|(Ack|Batch|Evidence|Receipt)Verifier|Merkle(Tree)?|DecodedBody)[.(]",
             RegexOptions.ExplicitCapture,
             TimeSpan.FromMinutes(1));
         string[] files = Directory.GetFiles(Path.Combine(Repository.Root, "sim/Bft.Sim/Checking"), "*.cs", SearchOption.AllDirectories);

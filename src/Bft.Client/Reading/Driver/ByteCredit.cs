@@ -10,7 +10,7 @@ internal sealed class ByteCredit(long max)
     private readonly Signal _room = new();
     private long _moving;
     private long _held;
-    private long _fullSince = long.MaxValue; // also while nobody waits: patience is for what is held, not for each frame
+    private long _fullSince = long.MaxValue; // also while nobody waits: the timeout is for what is held, not for each frame
 
     /// <summary>All bytes counted now.</summary>
     public long Bytes

@@ -11,7 +11,7 @@ namespace Bft.Client;
 internal sealed class TipBoard(Committee committee, AckVerifier verifier)
 {
     /// <summary>A tip waits this long for the range that it names. Unit: ticks.</summary>
-    private const int PatienceTicks = 2;
+    private const int WaitMaxTicks = 2;
 
     /// <summary>Most tips verified in one tick: about 30 × a quorum × 50 µs.</summary>
     private const int VerifiedPerTickMax = 30;
@@ -105,7 +105,7 @@ internal sealed class TipBoard(Committee committee, AckVerifier verifier)
         {
             int witness = _turn;
             _turn = (_turn + 1) % _queues.Length;
-            if (_queues[witness] is { Count: > 0 } queue && queue.Peek().Since + PatienceTicks < _now)
+            if (_queues[witness] is { Count: > 0 } queue && queue.Peek().Since + WaitMaxTicks < _now)
             {
 #if PLANTED
                 _turn = Crypto.Planted.Is("tips-take-no-turns") ? witness : _turn;

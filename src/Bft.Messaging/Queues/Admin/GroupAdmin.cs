@@ -195,7 +195,7 @@ public sealed class GroupAdmin
         }
 
         await Version1Migration.RunAsync(Client, jobs, history.Log, cancellationToken).ConfigureAwait(false);
-        Backlog backlog = await Backlog.CountAsync(_bus, jobs, history.Group, progress, _options.ReadBytesMax, cancellationToken)
+        OpenJobCount backlog = await OpenJobCount.CountAsync(_bus, jobs, history.Group, progress, _options.ReadBytesMax, cancellationToken)
             .ConfigureAwait(false);
 
         // A mark outlives a job that retention has deleted, until a member notices.

@@ -152,10 +152,10 @@ internal sealed class Fetches(Roster roster, NodeLimits limits)
         foreach (Pursuit pursuit in _busy.ToArray())
         {
             pursuit.OnTick(_tick);
-            int patience = limits.FetchTimeoutTicks << Math.Min(DoublingsOf(pursuit), TimeoutDoublingsMax);
+            int timeout = limits.FetchTimeoutTicks << Math.Min(DoublingsOf(pursuit), TimeoutDoublingsMax);
             foreach (Running running in pursuit.Running.ToArray())
             {
-                bool isLate = running.Quiet > patience || running.Age > TimeoutsMax * patience;
+                bool isLate = running.Quiet > timeout || running.Age > TimeoutsMax * timeout;
                 _lateAt = isLate && running.Transfer is not null ? _tick : _lateAt;
                 if (!pursuit.IsDone && (!isLate || IsProgressing(running)))
                 {

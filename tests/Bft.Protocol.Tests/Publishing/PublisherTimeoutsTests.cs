@@ -2,9 +2,9 @@ using Bft.Protocol.Publishing;
 
 namespace Bft.Protocol.Tests.Publishing;
 
-public sealed class PublisherPatienceTests
+public sealed class PublisherTimeoutsTests
 {
-    private static readonly PublisherPatience Least = new() { ResendFirstTicks = 1, ResendMaxTicks = 1, HandOverTicks = 1, RetiredTicks = 1 };
+    private static readonly PublisherTimeouts Least = new() { ResendFirstTicks = 1, ResendMaxTicks = 1, HandOverTicks = 1, RetiredTicks = 1 };
 
     public static TheoryData<string, object> Illegal => new()
     {
@@ -16,13 +16,13 @@ public sealed class PublisherPatienceTests
 
     [Theory]
     [MemberData(nameof(Illegal))]
-    public void One_below_its_least_is_named(string name, object patience) =>
-        Assert.StartsWith(name, ((PublisherPatience)patience).WhyIllegal(), StringComparison.Ordinal);
+    public void One_below_its_least_is_named(string name, object timeouts) =>
+        Assert.StartsWith(name, ((PublisherTimeouts)timeouts).WhyIllegal(), StringComparison.Ordinal);
 
     [Fact]
     public void The_least_and_the_defaults_are_legal()
     {
         Assert.Null(Least.WhyIllegal());
-        Assert.Null(PublisherPatience.Default.WhyIllegal());
+        Assert.Null(PublisherTimeouts.Default.WhyIllegal());
     }
 }

@@ -9,7 +9,7 @@ namespace Bft.Messaging;
 /// Only reading a message tells whether it is delayed, expired or a part of a large one. Beyond a limit, the open
 /// messages are not read, and the witnesses' count stands for them.
 /// </remarks>
-internal sealed class Backlog
+internal sealed class OpenJobCount
 {
     public const long DefaultReadBytesMax = 16L << 20;
 
@@ -22,7 +22,7 @@ internal sealed class Backlog
     private readonly TopicProgress _progress;
     private readonly DateTimeOffset _now;
 
-    private Backlog(MessageBus bus, Topic topic, TopicProgress progress, IReadOnlyList<StreamInfo> kept)
+    private OpenJobCount(MessageBus bus, Topic topic, TopicProgress progress, IReadOnlyList<StreamInfo> kept)
     {
         (_client, _topic, _progress, _now) = (bus.Client, topic, progress, bus.Now);
         _streams = kept.ToDictionary(stream => stream.Stream, stream => new Tally(stream));
@@ -43,11 +43,11 @@ internal sealed class Backlog
     public bool IsExact { get; private set; }
 
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
-    public static async Task<Backlog> CountAsync(
+    public static async Task<OpenJobCount> CountAsync(
         MessageBus bus, Topic topic, string? group, TopicProgress progress, long readBytesMax, CancellationToken cancellationToken)
     {
         IReadOnlyList<StreamInfo> kept = await bus.Client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
-        Backlog backlog = new(bus, topic, progress, kept);
+        OpenJobCount backlog = new(bus, topic, progress, kept);
         UnfinishedReader reader = new(bus.Client, topic, kept, progress);
         backlog.CountMarks();
         await backlog.CountParkedAsync(group, cancellationToken).ConfigureAwait(false);

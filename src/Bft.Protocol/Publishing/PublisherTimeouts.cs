@@ -1,9 +1,9 @@
 namespace Bft.Protocol.Publishing;
 
 /// <summary>How patient a publisher is. Decides nothing but the traffic: W and B are the cluster's.</summary>
-internal sealed record PublisherPatience
+internal sealed record PublisherTimeouts
 {
-    public static PublisherPatience Default { get; } = new();
+    public static PublisherTimeouts Default { get; } = new();
 
     /// <summary>P3: a batch without a witness's ack is sent to it again after this long. Unit: ticks of the host. <value>Default 100 (of 20 ms), at least 1.</value></summary>
     public int ResendFirstTicks { get; init; } = 100;
