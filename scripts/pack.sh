@@ -46,12 +46,11 @@ pack_native_tool() { # RUNTIME
   local -x ToolPackageRuntimeIdentifiers
   ToolPackageRuntimeIdentifiers=$1$(printf ';%s' "${others[@]}")
   rm "$stage"/artifacts/Bft.Cli.*
-  run_build "${pack[@]}" "${native_options[@]}" --runtime "$1" -p:IncludeSymbols=false
+  # With PublishAot, the SDK writes the package for this machine, and the one that names all runtimes.
+  run_build "${pack[@]}" "${native_options[@]}" --no-restore -p:IncludeSymbols=false
   for other in "${others[@]}"; do
     run_build "${pack[@]}" "${portable[@]}" --runtime "$other"
   done
-  # With PublishAot, the SDK writes only the package that names the others.
-  run_build "${pack[@]}" "${portable[@]}" --no-build -p:PublishAot=true -p:IncludeSymbols=false
 }
 
 progress "building the packages …"
