@@ -7,13 +7,13 @@ namespace Bft.Bench.Running;
 /// <summary>The `bft` that runs the measured witnesses and the gateway.</summary>
 internal static class MeasuredProgram
 {
-    /// <summary>Looks for a symbol that the runtime of a native program exports for debuggers.</summary>
+    /// <summary>Looks for the symbol that a native program exports for debuggers. The rest of its name depends on the runtime.</summary>
     public static bool IsNative
     {
         get
         {
             using BinaryReader? file = Find() is { } path ? new(File.OpenRead(path)) : null;
-            return file?.ReadBytes(64 * 1024).AsSpan().IndexOf("DotNetRuntimeDebugHeader"u8) >= 0;
+            return file?.ReadBytes(64 * 1024).AsSpan().IndexOf("DotNetRuntime"u8) >= 0;
         }
     }
 
