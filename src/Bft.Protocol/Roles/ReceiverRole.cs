@@ -264,9 +264,9 @@ internal sealed class ReceiverRole
 
         OnTip(from, certificate, effects);
         ReceivedStream stream = _streams.For(floor.Stream);
-        if (stream.IsClosed && stream.LastSent >= stream.Missing)
+        if (stream.IsClosed && (stream.Head is { Batch: not null } || stream.LastSent >= stream.Missing))
         {
-            // B4: the floor ends a hole further up. This witness has the slot that is missing, and is asked for it again.
+            // B4: the floor ends a hole further up. The batch that is next is here, or this witness has it and is asked again.
             effects.Ignored.Add(ReceiverIgnored.Gap);
             return;
         }

@@ -56,4 +56,37 @@ public sealed class ReceiverRestoreTests : ReceiverFixture
         Assert.Equal(Refs(batches[..2]), Delivered());
         Assert.Equal((2UL, 4UL), Effects.Skipped.Select(gap => (gap.First.Value, gap.Floor.Value)).Single());
     }
+
+    [Fact]
+    public void B4_the_floor_above_a_hole_drops_no_batch_that_waits_for_its_link()
+    {
+        Role = new(Cluster.Restored(), Cluster.Batches, new(new Topic("orders")), Patience);
+        TestStream old = Cluster.Stream(incarnation: 1);
+        VerifiedBatch before = old.Append();
+        TestStream linked = Cluster.Stream(incarnation: 2);
+        linked.Link = Ancestor.Link(old.Header.Incarnation, Sequence.Zero, before.Digest);
+        VerifiedBatch[] batches = linked.AppendMany(4);
+        VerifiedCertificate proof = Cluster.Certify(batches[3].Reference);
+        Slot floor = new(batches[0].Reference.Stream, new Sequence(4));
+        Serve(0, batches[0], batches[1]);
+
+        NameFloor();
+        Assert.Empty(Effects.Skipped);
+        Serve(0, before);
+        Tip(1, before);
+        Tip(2, before);
+        NameFloor();
+
+        Assert.Equal(Refs(before, batches[0], batches[1]), Delivered());
+        Assert.Equal((2UL, 4UL), Effects.Skipped.Select(gap => (gap.First.Value, gap.Floor.Value)).Single());
+
+        void NameFloor()
+        {
+            foreach (int witness in Cluster.Quorum)
+            {
+                Role.OnServing();
+                Role.OnFloor(W(witness), floor, proof, Effects);
+            }
+        }
+    }
 }
