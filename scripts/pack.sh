@@ -64,6 +64,7 @@ for project in src/Bft.{Cli,Hosting,Messaging} tools/Bft.Bench; do
   run_build pack "$project" "${portable[@]}" --no-build --output "$stage/artifacts"
 done
 # These contain the engine's libraries, which changes their dependencies (src/Bundle.targets).
+# So they need a restore, which --no-build would leave out.
 for project in src/Bft.{Client,Testing}; do
   run_build pack "$project" "${portable[@]}" -p:NoBuild=true -p:Bundle=true --output "$stage/artifacts"
 done

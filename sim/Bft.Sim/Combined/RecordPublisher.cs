@@ -32,7 +32,7 @@ internal sealed class RecordPublisher : IClientCalls, IPublisherOutputs
         _calls = new Connection?[cluster.Plan.AllWitnesses];
         _redialAt = new long[cluster.Plan.AllWitnesses];
         _driver = new PublisherDriver(
-            client.Known, topic, cluster.SignerOf(client), cluster.ClientScheme, ClusterSetup.PatienceOf(cluster.Plan), null,
+            client.Known, topic, cluster.SignerOf(client), cluster.ClientScheme, ClusterSetup.TimeoutsOf(cluster.Plan), null,
             () => cluster.Simulation.Choices.Next(ChoiceStream.Workload, client.Id).Bits(), client.ClockMs, this)
         {
             MayBePurged = () => true,

@@ -84,7 +84,7 @@ internal class PublisherParty(SimulatedCluster cluster, int id, string name, Top
         _wasRefused = false;
         _handOvers = Cluster.Plan.CarriesCertificates ? new DelayedHandOvers(Cluster, this) : null;
         _driver = new PublisherDriver(
-            _known, Topic, Cluster.SignerOf(this), Cluster.ClientScheme, ClusterSetup.PatienceOf(Cluster.Plan), journal,
+            _known, Topic, Cluster.SignerOf(this), Cluster.ClientScheme, ClusterSetup.TimeoutsOf(Cluster.Plan), journal,
             () => Cluster.Simulation.Choices.Next(ChoiceStream.Workload, Id).Bits(), ClockMs, this)
         {
             MayBePurged = () => Cluster.Directory is not null,

@@ -64,7 +64,7 @@ internal static class ClusterSetup
         FetchTimeoutTicks = plan.HasRealTimeouts ? NodeLimits.Default.FetchTimeoutTicks : plan.FetchTimeoutTicks,
     };
 
-    public static PublisherTimeouts PatienceOf(RunPlan plan) => plan.HasRealTimeouts
+    public static PublisherTimeouts TimeoutsOf(RunPlan plan) => plan.HasRealTimeouts
         ? PublisherTimeouts.Default with { RetiredTicks = plan.RetiredTicks }
         : new PublisherTimeouts
         {

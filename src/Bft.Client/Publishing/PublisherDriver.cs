@@ -52,7 +52,8 @@ internal sealed class PublisherDriver
     /// <param name="nowMs">The clock. Unit: milliseconds since 1970.</param>
     /// <param name="outputs">Performs what is decided.</param>
     public PublisherDriver(
-        Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherTimeouts timeouts, PublisherJournal? journal, Func<ulong> random, long nowMs, IPublisherOutputs outputs)
+        Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherTimeouts timeouts,
+        PublisherJournal? journal, Func<ulong> random, long nowMs, IPublisherOutputs outputs)
     {
         _scheme = scheme;
         _topic = topic;

@@ -34,7 +34,9 @@ internal sealed class PublisherRecovery
     private ulong? _closedUpTo; // never below the purge
     private Incarnation _above; // the incarnation of a journal that was set aside, whose number must not come back
 
-    public PublisherRecovery(Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherTimeouts timeouts, PublisherJournal? journal, AckVerifier acks, IPublisherOutputs outputs)
+    public PublisherRecovery(
+        Committee committee, Topic topic, ISigner signer, ISignatureScheme scheme, PublisherTimeouts timeouts,
+        PublisherJournal? journal, AckVerifier acks, IPublisherOutputs outputs)
     {
         _committee = committee;
         _topic = topic;

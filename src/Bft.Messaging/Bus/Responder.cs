@@ -52,7 +52,8 @@ internal sealed class Responder(MessageBus bus, PrivateTopics topics)
         }
         catch (MissingKeyException missing)
         {
-            (answer, isFailure) = (new Message(Encoding.UTF8.GetBytes(missing.Message)), true);
+            answer = new Message(Encoding.UTF8.GetBytes(missing.Message));
+            isFailure = true;
         }
 
         Envelope envelope = new() { Type = MessageType.Response, InReplyTo = request.Envelope.Id, Time = bus.Now, IsFailure = isFailure };

@@ -55,7 +55,9 @@ internal sealed record JumpRecord(StreamHeader Header, VerifiedCertificate Certi
 }
 
 /// <summary>W11, in a checkpoint (S2): the lists of a publisher's incarnations in a topic, acked in longest ago first.</summary>
-internal sealed record IncarnationsRecord(PublicKey Publisher, Topic Topic, Incarnation? HighestRetired, IReadOnlyList<StreamId> Live, IReadOnlyList<StreamId> Retired) : WitnessRecord;
+internal sealed record IncarnationsRecord(
+    PublicKey Publisher, Topic Topic, Incarnation? HighestRetired, IReadOnlyList<StreamId> Live, IReadOnlyList<StreamId> Retired)
+    : WitnessRecord;
 
 /// <summary>Evidence about an offender.</summary>
 internal sealed record EvidenceRecord(VerifiedEvidence Evidence) : WitnessRecord;

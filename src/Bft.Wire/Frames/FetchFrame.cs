@@ -13,7 +13,8 @@ namespace Bft.Wire.Frames;
 /// False asks for certificates and statements only. With a digest, it lets the original stand in for a batch whose body is gone (E6).
 /// </param>
 /// <param name="Batch">W6, among witnesses: the digest of the one batch wanted, in the first slot, certified or not; null for all that is certified.</param>
-internal sealed record FetchFrame(StreamId Stream, Sequence From, Sequence To, bool WithBodies, Digest? Batch = null) : IPublishRequest, IPublishReply, IFetchRequest
+internal sealed record FetchFrame(StreamId Stream, Sequence From, Sequence To, bool WithBodies, Digest? Batch = null)
+    : IPublishRequest, IPublishReply, IFetchRequest
 {
     FrameKind IFrame.Kind => FrameKind.Fetch;
 

@@ -9,7 +9,8 @@ namespace Bft.Wire.Frames;
 /// <summary>Opens a session: the client's first message on each duplex call.</summary>
 /// <param name="Client">Who the client is.</param>
 /// <param name="Signature">Over the <see cref="Bft.Protocol.Verification.HelloStatement"/> with the nonce of the challenge.</param>
-internal sealed record HelloFrame(PublicKey Client, Signature Signature) : IPublishRequest, ISubscribeRequest, IFetchRequest, IEvidenceRequest, IStatusRequest, IListRequest, IExchangeRequest
+internal sealed record HelloFrame(PublicKey Client, Signature Signature)
+    : IPublishRequest, ISubscribeRequest, IFetchRequest, IEvidenceRequest, IStatusRequest, IListRequest, IExchangeRequest
 {
     /// <summary>The newest epoch that the caller knows.</summary>
     public Epoch Epoch { get; init; }
