@@ -123,6 +123,13 @@ internal static class DecodedBody
 
     private static void ReadChunk(BodyEncoding encoding, ChunkEntry entry, ReadOnlyMemory<byte> chunk, ClusterLimits limits, ref Memory<byte> free, Span<DecodedMessage> messages)
     {
+        // R1: a chunk of another length than its entry says is a bad chunk.
+        if (chunk.Length != entry.Length)
+        {
+            Fill(entry, messages, DecodeError.BadChunk);
+            return;
+        }
+
         if (encoding == BodyEncoding.Lz4
             && (Lz4Chunk.RecordsLength(chunk.Span, entry.MessageCount, limits) is var length && (length == 0 || !Lz4Chunk.TryRead(chunk, length, ref free, out chunk))))
         {

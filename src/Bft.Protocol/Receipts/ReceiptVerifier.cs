@@ -163,9 +163,7 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
                 positions.UnionWith(Enumerable.Range(run.First, run.Count));
             }
 
-            // R1: a chunk of another length than its entry says is a bad chunk.
-            ReadOnlyMemory<byte> bytes = chunk.Bytes.Length == entry.Length ? chunk.Bytes : default;
-            DecodedBody.ReadChunk(body.Encoding, entry, bytes, _newest.Limits, messages);
+            DecodedBody.ReadChunk(body.Encoding, entry, chunk.Bytes, _newest.Limits, messages);
         }
 
         // A position that the chunks do not hold is claimed and not proven.
