@@ -11,7 +11,7 @@ namespace Bft.Client;
 public sealed class ClientReceipts
 {
     /// <summary>A batch that has just been certified needs a moment until the witnesses have stored its certificate.</summary>
-    private static readonly Backoff UntilStored = new(FirstMs: 40, MaxMs: 5_120, RetriesMax: 9);
+    private static readonly Backoff UntilStored = new(FirstMs: 40, MaxMs: 10_240, RetriesMax: 9);
 
     private readonly BftClient _client;
 
