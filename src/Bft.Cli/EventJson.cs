@@ -103,7 +103,7 @@ namespace Bft.Cli;
 [JsonSerializable(typeof(TakeOverJson))]
 [JsonSerializable(typeof(TopicEntryEvent))]
 [JsonSerializable(typeof(TopicEntryJson))]
-[JsonSerializable(typeof(TopicEvent))]
+[JsonSerializable(typeof(StoredTopicEvent))]
 [JsonSerializable(typeof(UnfinishedEvent))]
 [JsonSerializable(typeof(VerifiedExportEvent))]
 [JsonSerializable(typeof(VerifiedReceiptEvent))]

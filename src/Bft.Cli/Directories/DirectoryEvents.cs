@@ -58,7 +58,7 @@ internal sealed record TopicEntryEvent(
     internal override JsonPart?[] Parts => [Entry, this];
 }
 
-internal sealed record TopicEvent(
+internal sealed record StoredTopicEvent(
     string Topic, long Publishers, long Streams, long Messages, long Bytes, DateTime LastActivity, bool Estimated)
     : JsonEvent("topic");
 

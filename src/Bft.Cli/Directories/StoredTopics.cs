@@ -82,7 +82,7 @@ internal static class StoredTopics
         table.Add(
             topic.Topic.Name, Amounts.Number(topic.Publishers), Amounts.Number(topic.Streams), Amounts.Number(topic.Messages, topic.IsEstimate),
             Amounts.Size(topic.Bytes), $"{Amounts.Age(topic.LastActivity, session.Now)} ago");
-        session.Event(new TopicEvent(
+        session.Event(new StoredTopicEvent(
             Topic: topic.Topic.Name,
             Publishers: topic.Publishers,
             Streams: topic.Streams,

@@ -140,7 +140,7 @@ internal static class TopicCommand
         }
 
         bool isPromised = session.Get(AppendOnly) || edit.Cluster.RulesOf(TopicOf(session)).EnforcedPromise is not null;
-        Set(session, edit, known ?? (isPromised ? new DirectoryTopic(name, wider.Publishers, wider.Readers) : wider with { Name = name }));
+        Set(session, edit, known ?? (isPromised ? wider.WithoutRetention() : wider) with { Name = name });
         if (known is null && !session.Has(UntilDone) && !BuiltInTopics.Includes(name))
         {
             edit.Consumers.SetConsumers(name, edit.Consumers.ConsumersOf(name), edit.Cluster.PolicyFor(TopicOf(session))?.UntilDone ?? []);
@@ -182,8 +182,7 @@ internal static class TopicCommand
             IsTurnedOff(session, Ordered) && !session.Has(Orderers) && edit.Cluster.Directory.OrderOf(before.Name) is not null,
             $"the topic '{before.Name}' has an order. `--orderers none` ends it, and deletes its positions.", ExitCode.Invalid);
 
-        DirectoryTopic after = new(
-            before.Name, Publishers.Apply(session, edit, before.Publishers), Readers.Apply(session, edit, before.Readers))
+        DirectoryTopic after = before.WithRights(Publishers.Apply(session, edit, before.Publishers), Readers.Apply(session, edit, before.Readers)) with
         {
             RetainBytes = Bytes.Apply(session, before.RetainBytes),
             RetainAge = Age.Apply(session, before.RetainAge),

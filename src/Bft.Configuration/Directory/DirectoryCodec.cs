@@ -21,6 +21,16 @@ internal static class DirectoryCodec
 
     public delegate T ReadItem<T>(ref StatementReader reader);
 
+    /// <summary>Returns the first format that has a record. A party of an earlier one ignores the whole change that contains it.</summary>
+    public static int FormatOf(DirectoryRecord record) => record.Entry.Id.Kind switch
+    {
+        _ when record.Entry is Removal { StaysClosed: true } => 3,
+        < EntryKind.Consumers => 1,
+        < EntryKind.Subjects => 2,
+        <= EntryKind.Acceptance => 3,
+        var kind => throw new ArgumentOutOfRangeException(nameof(record), $"Name the format of the kind {kind} here."),
+    };
+
     public static byte[] Build(Action<BinaryWriter> write)
     {
         using MemoryStream bytes = new();

@@ -82,6 +82,12 @@ public sealed record DirectoryTopic(string Name, IReadOnlyList<string> Publisher
 
     internal override EntryId Id => new(EntryKind.Topic, Name);
 
+    /// <summary>Returns the entry with other rights. All else stays, so that an edit drops no setting.</summary>
+    internal DirectoryTopic WithRights(IReadOnlyList<string> publishers, IReadOnlyList<string> readers) =>
+        this with { Publishers = publishers, Readers = readers, IsClosed = false };
+
+    internal DirectoryTopic WithoutRetention() => this with { RetainBytes = null, RetainAge = null, RetainHistoryAge = null };
+
     /// <summary>D2: returns an entry that admits nobody and keeps everything.</summary>
     internal static DirectoryTopic Closed(string name) => new(name, [], []) { IsClosed = true };
 

@@ -62,7 +62,7 @@ internal sealed class EditRecords(DirectoryEdit edit, EditDraft draft)
 
             // D6: a party ignores the whole of a change that has a record of a later format than its own.
             if (bytes > room || changes[^1].Count == DirectoryChange.RecordsMax
-                || FormatOf(record) != FormatOf(changes[^1][0]))
+                || DirectoryCodec.FormatOf(record) != DirectoryCodec.FormatOf(changes[^1][0]))
             {
                 changes.Add([]);
                 room = draft.RecordBytesMax - (record.Entry is TopicPurge ? PurgeConsent.LengthFor(draft.Cluster.Committee.Size) : 0);
@@ -73,9 +73,6 @@ internal sealed class EditRecords(DirectoryEdit edit, EditDraft draft)
         }
 
         return changes;
-
-        static int FormatOf(DirectoryRecord record) => record.Entry is Removal { StaysClosed: true } ? 3
-            : record.Entry.Id.Kind switch { < EntryKind.Consumers => 1, < EntryKind.Subjects => 2, _ => 3 };
     }
 
     /// <summary>

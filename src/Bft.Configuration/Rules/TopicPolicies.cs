@@ -40,7 +40,7 @@ internal sealed class TopicPolicies(ClusterDirectory directory, KnownClients cli
         if (source == PolicySource.Directory && directory.HasVoidConsumers(entry.Name))
         {
             // U1: the retention was chosen for a topic whose consumers are safe from it.
-            return PolicyOf(new DirectoryTopic(entry.Name, entry.Publishers, entry.Readers));
+            return PolicyOf(entry.WithoutRetention());
         }
 
         return PolicyOf(entry) with { UntilDone = ConsumersOf(topic, entry, source) };
