@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text;
 using Bft.Configuration;
 using Bft.Crypto;
@@ -99,6 +100,9 @@ public sealed class BftClient : IBftClient
 
     internal OwnBatches OwnBatches { get; }
 
+    /// <summary>What each reader or publisher that waits for an order has last reported.</summary>
+    internal ConcurrentDictionary<StallWatch, OrderStalled> Stalls { get; } = new();
+
     internal HistoryQueries History => new(new HistoryHost(this));
 
     internal RoomRefusals RoomRefusals => _committees.RoomRefusals;
@@ -198,12 +202,8 @@ public sealed class BftClient : IBftClient
     public async Task<IReadOnlyList<StreamInfo>> GetStreamsAsync(Topic topic, Cursor? from = null, CancellationToken cancellationToken = default)
     {
         await RequireReadableAsync(topic, cancellationToken, from).ConfigureAwait(false);
-        if (Cluster.OrderOf(topic) is { } order && from?.Positions.TryGetValue(new StreamId(order), out Protocol.Receiving.CursorPosition at) == true)
-        {
-            from = await Orders.ToStreamsAsync(topic, at, cancellationToken).ConfigureAwait(false);
-        }
-
-        return await History.GetStreamsAsync(from ?? new Cursor(topic), cancellationToken).ConfigureAwait(false);
+        (Cursor streams, _) = await Orders.ToStreamsAsync(from ?? new Cursor(topic), cancellationToken).ConfigureAwait(false);
+        return await History.GetStreamsAsync(streams, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Returns the present end of each stream of a topic.</summary>
@@ -387,7 +387,7 @@ public sealed class BftClient : IBftClient
     {
         ThrowIfIllegal(options.WhyIllegal(), nameof(options));
         await RequireReadableAsync(topic, cancellationToken, options.StartAt).ConfigureAwait(false);
-        if (options.Ordered)
+        if (options.DemandsOrder || (Cluster.OrderOf(topic) is not null && !options.IgnoreOrder))
         {
             Subscription ordered = await SubscribeAsync(topic, options with { CursorName = null }, cancellationToken).ConfigureAwait(false);
             await ordered.DisposeAsync().ConfigureAwait(false);

@@ -231,6 +231,8 @@ public static class Planted
         new("order-reader-skips-holes", "a reader passes over a cut that is only late"),
         new("order-reader-ignores-digest", "a reader passes over a cut that only the next final cut proves"),
         new("order-reader-ends-short", "a reader ends although batches still wait for their positions"),
+        new("order-search-starts-late", "a cursor begins one position after its first unread batch"),
+        new("order-drops-unplaced", "a cursor passes over kept batches whose cuts are missing"),
         new("order-snapshot-unchecked", "a snapshot is not compared with its cut"),
         new("order-replaced-unapproved", "a leader can replace the orderers without their approval"),
         new("order-proof-unchecked", "a verifier does not check the signatures of a position's cut"),

@@ -26,6 +26,8 @@ internal sealed class SimulatedOrderHost(SimulatedCluster cluster, ReadingClient
         return end with { Closed = closed.ToDictionary(stream => stream.Id, stream => stream.Incarnation.Counter) };
     }
 
+    public Task<Cursor> GetFloorsAsync(Cursor from) => new HistoryQueries(client).FindFloorsAsync(from, CancellationToken.None);
+
     public Task<IOrderFeed> OpenAsync(Cursor start, Cursor? end) => Task.FromResult<IOrderFeed>(Open(start, end));
 
     public SimulatedFeed Open(Cursor start, Cursor? end) => client.Open(new SimulatedFeed(cluster, client, start.Topic, new SubscriptionOptions

@@ -55,6 +55,18 @@ internal sealed class SimulatedReader(OrdersRun run) : IOrderHost
         return TopicOf(topic).Head;
     }
 
+    public async Task<Cursor> GetFloorsAsync(Cursor from)
+    {
+        Cursor floors = new(from.Topic);
+        Cursor head = (await GetHeadAsync(from.Topic).ConfigureAwait(false)).Positions;
+        foreach (StoredStream stream in run.Topic.Streams.Where(stream => head.Positions.ContainsKey(stream.Header.Id)))
+        {
+            floors.Set(stream.Header.Id, new CursorPosition(new Sequence((ulong)stream.Floor)));
+        }
+
+        return floors;
+    }
+
     public async Task<IOrderFeed> OpenAsync(Cursor start, Cursor? end)
     {
         if (run.Random.Next(4) == 0)

@@ -157,6 +157,13 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 _stalledOrder = stalled;
                 Note(LogLevel.Warning, $"Waiting for the order of '{stalled.Topic}', which is stalled. {stalled.Reason}");
                 break;
+            case OrderResumed resumed:
+                _stalledOrder = null;
+                Note(LogLevel.Information, $"The order of '{resumed.Topic}' goes on.");
+                break;
+            case PositionsLost lost:
+                Warn(lost.Description);
+                break;
             case SlotsSkipped { IsWithheld: true } withheld:
                 Warn($"Skipped batch {withheld.First} of stream {withheld.Stream}: it has dead letters of a topic that this identity may not read.");
                 OnSkipped(withheld);

@@ -33,7 +33,7 @@ internal static class CursorsCommand
             new Subcommand("list", "List the cursors. This is the default.", ListAsync) { Takes = Client },
             new Subcommand("reset", "Move a cursor back or ahead. By default it moves to the oldest retained message.", ResetAsync)
             {
-                Takes = [TopicName, Name, Subject, StartOptions.Ordered, .. StartOptions.All, .. Client],
+                Takes = [TopicName, Name, Subject, StartOptions.Ordered, StartOptions.NoOrder, .. StartOptions.All, .. Client],
             },
             new Subcommand("accept-gaps", "Let a cursor, a group or a consumer go on without the messages that are gone by now.", AcceptGapsAsync)
             {

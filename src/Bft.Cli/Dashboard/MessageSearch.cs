@@ -100,7 +100,7 @@ internal sealed class MessageSearch(BftClient client, TimeProvider time)
 
         using CancellationTokenSource limit = time.StartTimeout(Timeout.InfiniteTimeSpan, cancellationToken);
         await using Subscription subscription = await client.SubscribeAsync(
-            head.Topic, new SubscriptionOptions { StartAt = start, Until = end, KnownEnd = head, AllowGaps = true }, cancellationToken);
+            head.Topic, new() { StartAt = start, Until = end, KnownEnd = head, AllowGaps = true, IgnoreOrder = true }, cancellationToken);
         try
         {
             await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(limit.Token))

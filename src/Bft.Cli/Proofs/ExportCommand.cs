@@ -58,7 +58,7 @@ internal static class ExportCommand
     {
         string path = session.Get(Out);
         bool isPiped = path is "-";
-        SubscriptionOptions options = StartOptions.Of(session) with { UntilEnd = true };
+        SubscriptionOptions options = StartOptions.Of(session) with { UntilEnd = true, IgnoreOrder = session.Get(NoOrder) };
         string? problem = session.Get(StartOptions.From) is StartOptions.Latest ? "--from must be earliest or a position."
             : options.Ordered && session.Get(NoOrder) ? "use only one of --ordered and --no-order."
             : isPiped && session.IsJson ? "--out - and --json both need standard output."

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Runtime.CompilerServices;
 using Bft.Cli.Clusters;
 using Bft.Cli.Messaging;
+using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Model;
 
@@ -12,7 +13,8 @@ internal static class LastValues
 {
     /// <summary>Returns an option that was given but makes no sense for a table, or null.</summary>
     public static Option? ConflictIn(Session session) => session.Get(SubscribeOptions.LastPerKey)
-        ? Array.Find<Option>([SubscribeOptions.Cursor, SubscribeOptions.Output, SubscribeOptions.Dedupe, SubscribeOptions.UntilEnd], session.Has)
+        ? Array.Find<Option>(
+            [SubscribeOptions.Cursor, SubscribeOptions.Output, SubscribeOptions.Dedupe, SubscribeOptions.UntilEnd, StartOptions.NoOrder], session.Has)
             ?? StartOptions.GivenIn(session)
         : null;
 
@@ -20,7 +22,7 @@ internal static class LastValues
     {
         await using MessageBus bus = connection.CreateBus();
         using MessagePrinter printer = new(format, isDurable: false) { ShowsKeys = true };
-        await MessageLoop.RunAsync(session, connection, onlyPrints: true, token => WatchAsync(bus, topic, subjects, token), message =>
+        await MessageLoop.RunAsync(session, connection, onlyPrints: true, token => WatchAsync(session, bus, topic, subjects, token), message =>
         {
             printer.Print("message", message);
             return Task.CompletedTask;
@@ -28,8 +30,14 @@ internal static class LastValues
     }
 
     private static async IAsyncEnumerable<ReceivedMessage> WatchAsync(
-        MessageBus bus, Topic topic, IReadOnlyList<string>? subjects, [EnumeratorCancellation] CancellationToken cancellationToken)
+        Session session, MessageBus bus, Topic topic, IReadOnlyList<string>? subjects,
+        [EnumeratorCancellation] CancellationToken cancellationToken)
     {
+        if (session.Get(StartOptions.Ordered))
+        {
+            await OrderHost.AwaitAsync(bus.Client, topic, cancellationToken);
+        }
+
         await using LastValueTable table = await bus.OpenFilteredTableAsync(topic.Name, subjects, cancellationToken);
         if (!table.IsComplete)
         {

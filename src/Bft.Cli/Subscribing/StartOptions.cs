@@ -21,9 +21,10 @@ internal static class StartOptions
     public static Option<string?> From { get; } = new("--from")
     {
         HelpName = $"{Earliest}|{Latest}|TIME|POSITION",
-        Description = "Start at the oldest retained message (the default), with new messages only, at a time as --since does, or at a position "
-            + "[STREAM:]BATCH[:MESSAGE]. STREAM is the start of a stream id, or a publisher's name. Separate several "
-            + "positions with commas. Other streams are read from their beginning.",
+        Description = "Start at the oldest retained message (the default), with new messages only, at a time as --since does, or at a position. "
+            + "In an ordered topic that is BATCH[:MESSAGE]. Otherwise it is [STREAM:]BATCH[:MESSAGE], where STREAM is the start of "
+            + "a stream id, or a publisher's name. Separate the positions of several streams with commas. Other streams are read "
+            + "from their beginning.",
     };
 
     public static Option<int?> Tail { get; } = new("--tail") { HelpName = "N", Description = "Start with the topic's last N messages." };
@@ -37,8 +38,12 @@ internal static class StartOptions
 
     public static Option<bool> Ordered { get; } = new("--ordered")
     {
-        Description = "Use the topic's one order, which is the same for every reader. A position is then BATCH[:MESSAGE] in that "
-            + "order. The topic must be ordered; see `bft order`.",
+        Description = "Fail unless the topic is ordered, and take only messages with a position. See `bft order`.",
+    };
+
+    public static Option<bool> NoOrder { get; } = new("--no-order")
+    {
+        Description = "Read an ordered topic without waiting for its order. Two readers may then get different sequences.",
     };
 
     public static Option[] All { get; } = [From, Tail, Since];
@@ -53,14 +58,15 @@ internal static class StartOptions
         string? problem = All.Count(session.Has) > 1 ? "use only one of --from, --tail and --since."
             : session.Get(Tail) is < 0 or > SubscriptionOptions.TailMax ? "--tail must be from 0 to 1,000,000."
             : null;
-        if (problem is null && session.Get(Ordered))
+        CommandException.ThrowIfAny(problem);
+        CommandException.ThrowIf(session.Get(Ordered) && session.Get(NoOrder), "use only one of --ordered and --no-order.");
+        CommandException.ThrowIf(
+            PositionsIn(session).Length > 0 && session.Get(Ordered) && OrderPositionIn(session) is null,
+            $"with --ordered, --from takes earliest, latest, a time, or a position such as 120 or 120:4, but got '{session.Get(From)}'.");
+        return new SubscriptionOptions
         {
-            return InOrder(session);
-        }
-
-        _ = PositionsIn(session);
-        return problem is not null ? throw new CommandException(ExitCode.Usage, problem) : new SubscriptionOptions
-        {
+            Ordered = session.Get(Ordered),
+            IgnoreOrder = session.Get(NoOrder),
             From = session.Get(From) is Latest ? StartFrom.Latest : StartFrom.Earliest,
             Tail = session.Get(Tail),
             Since = session.Get(Since) is { } since ? TimeOf(since, session.Now)
@@ -73,16 +79,21 @@ internal static class StartOptions
     /// <exception cref="CommandException">A position does not name exactly one stream of the topic, or lies beyond its end.</exception>
     public static async Task<SubscriptionOptions> WithPositionsAsync(Session session, Connection connection, Topic topic, SubscriptionOptions options)
     {
-        if (options.StartAtPosition is { Batch: > 0 and var batch })
-        {
-            OrderStatus order = await connection.Client.Orders.GetStatusAsync(topic.Name, session.Interrupted);
-            long end = order.OrderedBatches + (order.WaitingBatches ?? 0);
-            CommandException.ThrowIf(batch > end, $"--from: the order's next batch is {end}, so it has no batch {batch}.");
-        }
-
-        if (options.Ordered || PositionsIn(session) is not { Length: > 0 } positions)
+        if (PositionsIn(session) is not { Length: > 0 } positions)
         {
             return options;
+        }
+
+        // A position without a stream is one that the command has printed, and in an ordered topic it prints those of the order.
+        if (OrderPositionIn(session) is { } position && !options.IgnoreOrder
+            && (options.Ordered || await connection.Client.Directory.CheckAsync(cluster => cluster.OrderOf(topic) is not null, session.Interrupted)))
+        {
+            if (position.Batch > 0)
+            {
+                await RequireBatchAsync(session, connection, topic, position.Batch);
+            }
+
+            return options with { Ordered = true, StartAtPosition = position };
         }
 
         IReadOnlyList<StreamInfo> streams = await connection.Client.GetStreamsAsync(topic, null, session.Interrupted);
@@ -125,16 +136,22 @@ internal static class StartOptions
     private static bool IsTime(string text) => (text.Any(char.IsLetter) && Quantity.Duration(text) is not null)
         || DateTimeOffset.TryParseExact(text.Trim(), DateFormats, CultureInfo.InvariantCulture, DateTimeStyles.AssumeLocal, out _);
 
-    private static SubscriptionOptions InOrder(Session session)
+    private static async Task RequireBatchAsync(Session session, Connection connection, Topic topic, long batch)
     {
-        CommandException.ThrowIf(session.Has(Tail) || session.Has(Since), "--ordered starts at a position, so use --from and not --tail or --since.");
-        string? from = session.Get(From);
-        SubscriptionOptions options = new() { Ordered = true, From = from is Latest ? StartFrom.Latest : StartFrom.Earliest };
-        return from is null or Earliest or Latest ? options
-            : OrderPosition.TryParse(from.Trim(), out OrderPosition position) ? options with { StartAtPosition = position }
-            : throw new CommandException(
-                ExitCode.Usage, $"with --ordered, --from takes earliest, latest, or a position such as 120 or 120:4, but got '{from}'.");
+        try
+        {
+            OrderStatus order = await connection.Client.Orders.GetStatusAsync(topic.Name, session.Interrupted);
+            long end = order.OrderedBatches + (order.WaitingBatches ?? 0);
+            CommandException.ThrowIf(batch > end, $"--from: the order's next batch is {end}, so it has no batch {batch}.");
+        }
+        catch (TooFewAnswersException failure) when (!failure.IsRefusal)
+        {
+            // The reader waits for the witnesses, and then for that position.
+        }
     }
+
+    private static OrderPosition? OrderPositionIn(Session session) =>
+        OrderPosition.TryParse(session.Get(From)?.Trim(), out OrderPosition position) ? position : null;
 
     private static (string Stream, CursorPosition At)[] PositionsIn(Session session) =>
         session.Get(From) is { } from and not (Earliest or Latest) && !IsTime(from) ? [.. from.Split(',').Select(PositionOf)] : [];

@@ -17,7 +17,7 @@ internal static class SubscribeCommand
     {
         Takes =
         [
-            SubscribeOptions.Topic, Options.Cluster, Options.Identity, StartOptions.Ordered, .. StartOptions.All,
+            SubscribeOptions.Topic, Options.Cluster, Options.Identity, StartOptions.Ordered, StartOptions.NoOrder, .. StartOptions.All,
             SubscribeOptions.UntilEnd, SubscribeOptions.Cursor, MessageLoop.Count, SubscribeOptions.Subject, SubscribeOptions.Raw,
             SubscribeOptions.Output, MessageLoop.Timeout, SubscribeOptions.Dedupe, SubscribeOptions.LastPerKey,
             SubscribeOptions.Receipt, SubscribeOptions.RevealNeighbours, SubscribeOptions.AllowGaps, LargeOutput.SpoolBytes,
@@ -31,10 +31,10 @@ internal static class SubscribeCommand
               bft subscribe rates --since 1h --until-end
               bft subscribe orders --cursor ledger --json | ledger
               bft subscribe rates --subject 'fx/+/usd' --subject 'bond/#'
-              bft subscribe bids --ordered --from 120
+              bft subscribe bids --from 120
 
             Each line starts with the publisher, the batch number and the position in the batch, such as "client 4:17".
-            With --ordered, the batch number is that of the topic's order.
+            An ordered topic is read in its order, and the batch number is then that of the order.
             Control characters are escaped (\x1b), and payloads that are not UTF-8 are shown in hex. Use --raw to get the
             exact bytes in a pipe or a file. Messages that are encrypted for this client are decrypted, and large
             messages are assembled from their parts.
@@ -51,7 +51,6 @@ internal static class SubscribeCommand
         long? count = session.Get(MessageLoop.Count);
         string? problem = cursor is { Length: 0 or > 255 } ? "--cursor needs a name of 1 to 255 characters."
             : session.Get(SubscribeOptions.LastPerKey) && session.Has(SubscribeOptions.Receipt) ? "--last-per-key saves no receipts."
-            : session.Get(SubscribeOptions.LastPerKey) && session.Get(StartOptions.Ordered) ? "--last-per-key cannot be used with --ordered."
             : LastValues.ConflictIn(session) is { } other ? $"--last-per-key cannot be used with {other.Name}."
             : null;
         SubscriptionOptions options = StartOptions.Of(session) with

@@ -5,12 +5,15 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Client;
 
-/// <summary>Asks about ordered topics. <see cref="SubscriptionOptions.Ordered"/> reads one, and <see cref="OrdererService"/> orders it.</summary>
+/// <summary>Asks about ordered topics. Every subscription follows their order.</summary>
 public sealed class ClientOrders
 {
     private readonly BftClient _client;
 
     internal ClientOrders(BftClient client) => _client = client;
+
+    /// <summary>The orders for which this client's readers and publishers have been waiting for some seconds, with the reasons.</summary>
+    public IReadOnlyList<OrderStalled> Stalled => [.. _client.Stalls.Values.DistinctBy(stall => stall.Topic).OrderBy(stall => stall.Topic)];
 
     /// <summary>Returns the state of a topic's order. If batches are waiting, it gives the orderers six seconds to make a cut.</summary>
     /// <exception cref="SubscriptionException">The topic is not ordered, or the client has no right in it.</exception>
@@ -19,7 +22,8 @@ public sealed class ClientOrders
         OrderSurvey.TakeAsync(_client, new Topic(topic), hasWaited: false, cancellationToken);
 
     /// <summary>Begins to follow a topic's order, so that a publisher can wait for its positions. Call it before you publish.</summary>
-    /// <inheritdoc cref="GetStatusAsync" path="/exception"/>
+    /// <remarks>It waits for as long as too few witnesses answer.</remarks>
+    /// <exception cref="SubscriptionException">The topic is not ordered, or the client has no right in it.</exception>
     public Task<OrderWatch> WatchAsync(string topic, CancellationToken cancellationToken = default) =>
         OrderWatch.OpenAsync(_client, new Topic(topic), cancellationToken);
 
@@ -60,31 +64,30 @@ public sealed class ClientOrders
         }
     }
 
-    /// <summary>Returns the streams' positions that an ordered cursor stands for. Batches without a position count as read.</summary>
-    internal async Task<Cursor> ToStreamsAsync(Topic topic, CursorPosition at, CancellationToken cancellationToken)
+    /// <summary>Turns a cursor's position in the order into positions in the streams. Batches without a position count as read.</summary>
+    /// <returns>Those positions, and the positions up to the last ones ahead of the cursor whose cuts are missing.</returns>
+    internal async Task<(Cursor Streams, SlotsSkipped? Missing)> ToStreamsAsync(Cursor cursor, CancellationToken cancellationToken)
     {
-        Cursor streams = await _client.GetHeadAsync(topic, cancellationToken).ConfigureAwait(false);
-        OrderGenesis order = await OrderHost.FindAsync(_client, topic, cancellationToken).ConfigureAwait(false);
-        OrderHost host = new(_client, order, SubscriptionOptions.Default, cancellationToken);
-        CutReader cuts = new(host, host.Chain);
-        await using (cuts.ConfigureAwait(false))
+        if (_client.Cluster.OrderOf(cursor.Topic) is not { } id || !cursor.Positions.TryGetValue(new StreamId(id), out CursorPosition at))
         {
-            long start = (long)at.Next.Value;
-            await cuts.OpenAsync(start).ConfigureAwait(false);
-            for (long end = cuts.Cuts.End; cuts.Next < end;)
+            return (cursor, null);
+        }
+
+        Cursor streams = await _client.GetHeadAsync(cursor.Topic, cancellationToken).ConfigureAwait(false);
+        OrderHost host = new(_client, OrderHost.GenesisOf(_client.Cluster, cursor.Topic), SubscriptionOptions.Default, cancellationToken);
+        long missingEnd = await new OrderSearch(host, host.Chain)
+            .MoveBackAsync(streams, new OrderPosition((long)at.Next.Value, at.MessagesTaken)).ConfigureAwait(false);
+
+        // The cursor may have read without the order before.
+        foreach ((StreamId stream, CursorPosition own) in cursor.Positions.Where(one => streams.Positions.ContainsKey(one.Key)))
+        {
+            CursorPosition found = streams.PositionOf(stream);
+            if ((own.Next, own.MessagesTaken).CompareTo((found.Next, found.MessagesTaken)) > 0)
             {
-                Cut? cut = (await cuts.NextAsync(OrderedReader.IdleMs).ConfigureAwait(false))?.Cut;
-                foreach ((SlotRun run, long position) in cut?.PlacedRuns() ?? [])
-                {
-                    Sequence first = new(run.First.Value + (ulong)Math.Max(0, start - position));
-                    if (first < run.End && first < streams.PositionOf(run.Stream.Id).Next)
-                    {
-                        streams.Set(run.Stream.Id, new CursorPosition(first, MessagesTaken: position <= start ? at.MessagesTaken : 0));
-                    }
-                }
+                streams.Set(stream, own);
             }
         }
 
-        return streams;
+        return (streams, missingEnd == 0 ? null : new SlotsSkipped(new StreamId(id), at.Next, new Sequence((ulong)missingEnd)) { IsOfOrder = true });
     }
 }

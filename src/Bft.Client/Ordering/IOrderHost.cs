@@ -13,6 +13,9 @@ internal interface IOrderHost
 
     Task<TopicEnd> GetHeadAsync(Topic topic);
 
+    /// <summary>R9: returns the first slot of each stream that is kept, at or above a position.</summary>
+    Task<Cursor> GetFloorsAsync(Cursor from);
+
     /// <summary>Subscribes. The feed must reach the end, if one is given, and goes on after it.</summary>
     Task<IOrderFeed> OpenAsync(Cursor start, Cursor? end);
 }

@@ -25,42 +25,41 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
     {
         // A saved copy of the directory may name an earlier order.
         ClusterFile cluster = client.HasDirectory() ? await client.Directory.RefreshAsync(cancellationToken).ConfigureAwait(false) : client.Cluster;
-        return cluster.Directory.OrderOf(topic.Name)?.Genesis switch
-        {
-            null when cluster.Directory.Promises.OrderOf(topic.Name) is not null =>
-                throw new OrderException(topic, "its promised order is no longer in the directory, and it can have no other."),
-            null => throw new OrderException(topic, "it is not ordered. Its owner changes that with `bft topic edit --ordered`."),
-            { } genesis when genesis.Cluster == cluster.Committee.Cluster && genesis.IsSigned(Ed25519.Instance) => genesis,
-            _ => throw new OrderException(topic, "its owner has published an order with an invalid signature."),
-        };
+        return GenesisOf(cluster, topic);
     }
 
-    /// <exception cref="OrderException">The order has ended, or the cluster was restored.</exception>
-    public void RequireSameOrder()
+    /// <summary>Finds a topic's order, and waits for the witnesses as a reader does.</summary>
+    /// <inheritdoc cref="FindAsync" path="/exception"/>
+    public static Task<OrderGenesis> AwaitAsync(BftClient client, Topic topic, CancellationToken cancellationToken) =>
+        client.UntilAnsweredAsync(token => FindAsync(client, topic, token), cancellationToken);
+
+    /// <inheritdoc cref="FindAsync" path="/exception"/>
+    public static OrderGenesis GenesisOf(ClusterFile cluster, Topic topic) => cluster.Directory.OrderOf(topic.Name)?.Genesis switch
+    {
+        null when cluster.Directory.Promises.OrderOf(topic.Name) is not null =>
+            throw new OrderException(topic, "its promised order is no longer in the directory, and it can have no other."),
+        null => throw new OrderException(topic, "it is not ordered. Its owner changes that with `bft topic edit --ordered`."),
+        { } genesis when genesis.Cluster == cluster.Committee.Cluster && genesis.IsSigned(Ed25519.Instance) => genesis,
+        _ => throw new OrderException(topic, "its owner has published an order with an invalid signature."),
+    };
+
+    /// <summary>Says why this host's readers cannot go on, or returns null.</summary>
+    public string? WhyOver()
     {
         if (client.Cluster.OrderOf(order.Topic) != order.Id)
         {
-            throw new OrderException(order.Topic, "its owner has ended this order, or has begun another one.");
+            return "its owner has ended this order, or has begun another one.";
         }
 
-        if (client.Cluster.Committee.EraStart > ClosedUpTo + 1)
-        {
-            throw new OrderException(order.Topic, "the cluster was restored from backups. Read the topic again from the last position.");
-        }
+        return client.Cluster.Committee.EraStart > ClosedUpTo + 1
+            ? "the cluster was restored from backups. Read the topic again from the last position."
+            : null;
     }
 
-    public async Task<TopicEnd> GetHeadAsync(Topic topic)
-    {
-        TopicEnd end = await client.History.FindEndAsync(topic, options, cancellationToken).ConfigureAwait(false);
-        if (ClosedUpTo == 0 || topic != order.Topic)
-        {
-            return end;
-        }
+    public Task<TopicEnd> GetHeadAsync(Topic topic) => client.UntilAnsweredAsync(_ => FindHeadAsync(topic), cancellationToken);
 
-        HeadRound round = await new HeadCalls(client.Committees).GetRoundAsync(topic, cancellationToken).ConfigureAwait(false);
-        IEnumerable<StreamHeader> closed = round.Streams.Select(stream => stream.Header).Where(stream => SlotRun.IsPurged(stream, ClosedUpTo));
-        return end with { Closed = closed.ToDictionary(stream => stream.Id, stream => stream.Incarnation.Counter) };
-    }
+    public Task<Cursor> GetFloorsAsync(Cursor from) =>
+        client.UntilAnsweredAsync(token => client.History.FindFloorsAsync(from, token), cancellationToken);
 
     public async Task<IOrderFeed> OpenAsync(Cursor start, Cursor? end)
     {
@@ -75,9 +74,23 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
             FirstServing = options.FirstServing,
             RequireQuorum = options.RequireQuorum,
             AllowGaps = true,
+            IgnoreOrder = true,
             HasForeignStart = true,
         };
         return new Feed(this, await TopicReader.OpenAsync(client, start.Topic, own, cancellationToken).ConfigureAwait(false), isOfRecords);
+    }
+
+    private async Task<TopicEnd> FindHeadAsync(Topic topic)
+    {
+        TopicEnd end = await client.History.FindEndAsync(topic, options, cancellationToken).ConfigureAwait(false);
+        if (ClosedUpTo == 0 || topic != order.Topic)
+        {
+            return end;
+        }
+
+        HeadRound round = await new HeadCalls(client.Committees).GetRoundAsync(topic, cancellationToken).ConfigureAwait(false);
+        IEnumerable<StreamHeader> closed = round.Streams.Select(stream => stream.Header).Where(stream => SlotRun.IsPurged(stream, ClosedUpTo));
+        return end with { Closed = closed.ToDictionary(stream => stream.Id, stream => stream.Incarnation.Counter) };
     }
 
     private FeedItem ItemOf(DeliveryInOrder next, bool isOfRecords)
@@ -111,7 +124,10 @@ internal sealed class OrderHost(BftClient client, OrderGenesis order, Subscripti
     private void ThrowIfEnded()
     {
         cancellationToken.ThrowIfCancellationRequested();
-        RequireSameOrder();
+        if (WhyOver() is { } reason)
+        {
+            throw new OrderException(order.Topic, reason);
+        }
     }
 
     /// <summary>Takes the batches from the reader's source, because the reader of the order makes deliveries of them.</summary>

@@ -29,6 +29,19 @@ public sealed class OrderException : SubscriptionException
 /// <param name="Reason">Sentences that name the cause.</param>
 public sealed record OrderStalled(Topic Topic, string Reason) : ClientNotice;
 
+/// <summary>An order goes on that was reported as stalled.</summary>
+/// <param name="Topic">The ordered topic.</param>
+public sealed record OrderResumed(Topic Topic) : ClientNotice;
+
+/// <summary>Some messages come without a position, because the order's records about them are deleted or lost.</summary>
+/// <param name="Topic">The ordered topic.</param>
+public sealed record PositionsLost(Topic Topic) : ClientNotice
+{
+    /// <summary>Says in sentences what has happened.</summary>
+    public string Description => $"Some messages of topic '{Topic}' have lost their positions in its order. They come without one, "
+        + "and other readers may get them in another sequence.";
+}
+
 /// <summary>What the order's records say about one orderer.</summary>
 public sealed class OrdererInfo
 {

@@ -65,12 +65,13 @@ public sealed class OrderWatch : IAsyncDisposable
             throw new ArgumentException("The batch belongs to another topic.", nameof(batch));
         }
 
-        StallWatch stall = new(_client, topic);
+        using StallWatch stall = new(_client, topic);
         for (long searched = 0; ;)
         {
             Task changed = _changed.Next;
             if (Find(batch, ref searched) is { } placement)
             {
+                stall.OnProgress();
                 return new OrderedBatch(batch, placement);
             }
 
@@ -101,7 +102,7 @@ public sealed class OrderWatch : IAsyncDisposable
 
     internal static async Task<OrderWatch> OpenAsync(BftClient client, Topic topic, CancellationToken cancellationToken)
     {
-        OrderGenesis order = await OrderHost.FindAsync(client, topic, cancellationToken).ConfigureAwait(false);
+        OrderGenesis order = await OrderHost.AwaitAsync(client, topic, cancellationToken).ConfigureAwait(false);
         CancellationTokenSource ending = new();
         OrderHost host = new(client, order, SubscriptionOptions.Default, ending.Token);
         CutReader reader = new(host, host.Chain);

@@ -26,8 +26,15 @@ internal sealed record Placement(CharterChain Chain, VotedCut Cut, long Position
     public OrderProof ToProof() => OrderProof.Of(Chain, Cut);
 }
 
-/// <summary>A batch with its placement, a gap of positions, or a purge. Without any, the reader has waited in vain.</summary>
-internal readonly record struct OrderedItem(FeedItem? Item, Placement? Placement = null);
+/// <summary>A batch with its placement, a gap of positions, or a purge. It may also be empty.</summary>
+internal readonly record struct OrderedItem(FeedItem? Item, Placement? Placement = null)
+{
+    /// <summary>The cause of a gap that follows: slots that a stream lacks, or positions whose cuts are missing.</summary>
+    public SlotsSkipped? Cause { get; init; }
+
+    /// <summary>Whether the reader has waited in vain for a cut.</summary>
+    public bool HasWaited { get; init; }
+}
 
 /// <summary>O7: reads a topic's batches in the order of its cuts.</summary>
 /// <remarks>
@@ -42,15 +49,13 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
 
     private readonly Topic _topic = cuts.Cuts.Chain.Genesis.Topic;
     private readonly Queue<QueuedRun> _runs = new(); // bound: WindowMax and one cut
-    private readonly Dictionary<Slot, FeedItem> _buffer = []; // bound: bufferBytesMax
+    private readonly OrderBuffer _buffer = new(); // bound: bufferBytesMax
     private readonly Dictionary<StreamId, SlotRun> _passed = []; // each stream's last run; bound: the topic's streams
     private readonly Dictionary<StreamId, Sequence> _served = []; // what the feed brings next; bound: the same
-    private readonly Dictionary<StreamId, Sequence> _floors = []; // bound: the same
     private Dictionary<StreamId, Sequence>? _windowEnds;
     private IOrderFeed? _feed;
     private TopicEnd _head = null!;
     private Cut? _lastCut;
-    private long _bufferBytes;
     private long _window = WindowMax;
     private long _position;
     private long _reported;
@@ -59,8 +64,10 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
     private ulong _purgedUpTo;
     private bool _hasReachedHead;
 
-    /// <summary>The topic's end when the reader was opened.</summary>
+    /// <summary>The topic's end when the reader was opened, or when it last passed missing cuts or a purge.</summary>
     public TopicEnd Head => _head;
+
+    public bool IsOpen => _head is not null;
 
     /// <summary>The position of the next batch.</summary>
     public long Position => _position;
@@ -68,8 +75,14 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
     /// <summary>Whether the reader ends when all batches below <see cref="Head"/> are ordered and read.</summary>
     public bool EndsAtHead { get; init; }
 
+    /// <summary>The slots that the caller has already, and which the reader passes in silence. The caller moves it.</summary>
+    public Cursor Read { get; init; } = new(cuts.Cuts.Chain.Genesis.Topic);
+
+    /// <summary>Whether no slot below <see cref="Head"/> will get a further position. Missing cuts make it false again.</summary>
+    public bool HasReachedHead => _hasReachedHead;
+
     /// <summary>Whether the topic seems to have batches that are not ordered.</summary>
-    public bool HasUnordered => !_hasReachedHead || _buffer.Count > 0;
+    public bool HasUnordered => !_hasReachedHead || _buffer.HasBatches;
 
     public bool LacksCut => cuts.Cuts.End > cuts.Next;
 
@@ -97,19 +110,23 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
                 continue;
             }
 
+            bool hadReachedHead = _hasReachedHead;
             await CheckHeadAsync().ConfigureAwait(false);
             if (EndsAtHead && _hasReachedHead)
             {
                 // A topic without streams has lost all that was ordered before its end was taken.
-                MoveTo(_head.Positions.Positions.Count == 0 ? _orderedAtHead : 0);
-                return TakeGap();
+                return MoveTo(_head.Positions.Positions.Count == 0 ? _orderedAtHead : 0) ?? TakeGap();
+            }
+
+            if (_hasReachedHead && !hadReachedHead)
+            {
+                return default(OrderedItem);
             }
 
             // The last gap is reported when nothing follows it, and a gap at the end may end the reading.
             if (!await TryQueueAsync(_reported < _position ? 0 : IdleMs).ConfigureAwait(false))
             {
-                MoveTo(cuts.Next);
-                return TakeGap() ?? await IdleAsync().ConfigureAwait(false);
+                return MoveTo(cuts.Next) ?? TakeGap() ?? await IdleAsync().ConfigureAwait(false);
             }
         }
     }
@@ -118,6 +135,7 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
     {
         await cuts.DisposeAsync().ConfigureAwait(false);
         await CloseFeedAsync().ConfigureAwait(false);
+        _buffer.Clear();
     }
 
     private ValueTask CloseFeedAsync() => _feed?.DisposeAsync() ?? default;
@@ -137,15 +155,23 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
         return true;
     }
 
-    /// <summary>Passes over the positions of deleted cuts, which may have moved any stream.</summary>
-    private void MoveTo(long position)
+    /// <summary>Passes over the positions of missing cuts, which may have moved any stream. Returns null if there are none.</summary>
+    private OrderedItem? MoveTo(long position)
     {
-        if (position > _position)
+        if (position <= _position)
         {
-            _passedFrom = _position = position;
-            _passed.Clear();
+            return null;
         }
+
+        SlotsSkipped missing = GapOf(_position, position);
+        _passedFrom = _position = position;
+        _passed.Clear();
+        _hasReachedHead &= EndsAtHead;
+        return new OrderedItem { Cause = missing };
     }
+
+    private SlotsSkipped GapOf(long first, long end) =>
+        new(new StreamId(cuts.Cuts.Chain.Genesis.Id), new Sequence((ulong)first), new Sequence((ulong)end)) { IsOfOrder = true };
 
     private OrderedItem? TakeGap()
     {
@@ -154,10 +180,7 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
             return null;
         }
 
-        SlotsSkipped gap = new(new StreamId(cuts.Cuts.Chain.Genesis.Id), new Sequence((ulong)_reported), new Sequence((ulong)_position))
-        {
-            IsOfOrder = true,
-        };
+        SlotsSkipped gap = GapOf(_reported, _position);
         _reported = _position;
         return new OrderedItem(new FeedItem { Gap = gap });
     }
@@ -166,30 +189,43 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
     private async ValueTask<OrderedItem?> AdvanceAsync(QueuedRun next)
     {
         _lastCut = next.Cut.Cut;
-        MoveTo(next.Position);
+        if (MoveTo(next.Position) is { } missing)
+        {
+            return missing;
+        }
+
         (StreamHeader stream, _, Sequence end) = next.Run;
         Slot slot = new(stream.Id, next.SlotAt(_position));
-        bool isLost = SlotRun.IsPurged(stream, host.ClosedUpTo) && slot.Sequence >= _head.Positions.PositionOf(stream.Id).Next;
-        if (slot.Sequence >= end || isLost || SlotRun.IsPurged(stream, _purgedUpTo))
+        if (slot.Sequence >= end || SlotRun.IsPurged(stream, _purgedUpTo))
         {
             _position = Math.Max(_position, next.Position + next.Run.Count);
             _passed[stream.Id] = _runs.Dequeue().Run;
+            _buffer.DropBelow(stream.Id, end);
             return null;
         }
 
-        if (_buffer.TryGetValue(slot, out FeedItem? item))
+        if (Read.PositionOf(stream.Id).Next is var unread && unread > slot.Sequence)
         {
-            return TakeGap() ?? Deliver(item, next);
+            OrderedItem? earlier = TakeGap();
+            _reported = _position = next.PositionOf(unread);
+            return earlier;
         }
 
-        if (_floors.GetValueOrDefault(stream.Id) is var floor && floor > slot.Sequence)
+        if (SlotRun.IsPurged(stream, host.ClosedUpTo) && slot.Sequence >= _head.Positions.PositionOf(stream.Id).Next)
         {
-            _position += (long)(Math.Min(floor.Value, end.Value) - slot.Sequence.Value);
-            return null;
+            return Skip(next, new SlotsSkipped(stream.Id, slot.Sequence, end) { IsLost = true });
+        }
+
+        switch (_buffer.Find(slot))
+        {
+            case { Gap: { } gap }:
+                return Skip(next, gap with { First = slot.Sequence, Floor = gap.Floor < end ? gap.Floor : end });
+            case { } item:
+                return TakeGap() ?? Deliver(item, next);
         }
 
         bool isPastWindow = _windowEnds is not null && _windowEnds.GetValueOrDefault(stream.Id) <= slot.Sequence;
-        if (_bufferBytes > bufferBytesMax)
+        if (_buffer.Bytes > bufferBytesMax)
         {
             _window = Math.Max(1, Math.Min(_window, _runs.Sum(run => run.Run.Count)) / 2);
             await SubscribeAsync(hasWindow: true).ConfigureAwait(false);
@@ -203,10 +239,15 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
         return await _feed!.NextAsync(IdleMs).ConfigureAwait(false) is { } served ? Take(served) : null;
     }
 
+    private OrderedItem Skip(QueuedRun run, SlotsSkipped slots)
+    {
+        _position = run.PositionOf(slots.Floor);
+        return new OrderedItem { Cause = slots };
+    }
+
     private OrderedItem Deliver(FeedItem item, QueuedRun run)
     {
-        _buffer.Remove(item.Slot);
-        _bufferBytes -= item.Bytes;
+        _buffer.Remove(item);
         _reported = ++_position;
         return new OrderedItem(item, new Placement(cuts.Cuts.Chain, run.Cut, _position - 1) { EmptyCuts = run.EmptyCuts });
     }
@@ -219,24 +260,24 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
             _served[gap.Stream] = gap.Floor;
             if (!gap.IsLost)
             {
-                _floors[gap.Stream] = gap.Floor;
+                _buffer.Add(item);
             }
         }
-        else if (item.Purge is { } purge && purge.Counter > _purgedUpTo)
+        else if (item.Purge is { } purge && (purge.Counter > _purgedUpTo || purge.Streams.Count > 0))
         {
-            _purgedUpTo = purge.Counter;
-            Drop(batch => SlotRun.IsPurged(batch.Stream!, purge.Counter));
-            _floors.Clear();
+            _purgedUpTo = Math.Max(_purgedUpTo, purge.Counter);
+            _buffer.Drop(purge);
             return new OrderedItem(item);
         }
         else if (item.Stream is { } stream)
         {
             _served[stream.Id] = item.Slot.Sequence.Following;
             bool isWanted = item.Slot.Sequence >= _passed.GetValueOrDefault(stream.Id).End
+                && item.Slot.Sequence >= Read.PositionOf(stream.Id).Next
                 && (_windowEnds is null || item.Slot.Sequence < _windowEnds.GetValueOrDefault(stream.Id));
-            if (isWanted && _buffer.TryAdd(item.Slot, item))
+            if (isWanted)
             {
-                _bufferBytes += item.Bytes;
+                _buffer.Add(item);
             }
             else
             {
@@ -247,16 +288,6 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
         return null;
     }
 
-    private void Drop(Func<FeedItem, bool> isDropped)
-    {
-        foreach (FeedItem item in _buffer.Values.Where(isDropped).ToArray())
-        {
-            _buffer.Remove(item.Slot);
-            _bufferBytes -= item.Bytes;
-            item.Release();
-        }
-    }
-
     /// <summary>While no cut comes, the reader looks whether the topic goes on, and whether it is purged.</summary>
     private async ValueTask<OrderedItem> IdleAsync()
     {
@@ -265,7 +296,7 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
             await SubscribeAsync(hasWindow: false).ConfigureAwait(false);
         }
 
-        while (_bufferBytes <= bufferBytesMax / 2 && await _feed!.NextAsync(0).ConfigureAwait(false) is { } item)
+        while (_buffer.Bytes <= bufferBytesMax / 2 && await _feed!.NextAsync(0).ConfigureAwait(false) is { } item)
         {
             if (Take(item) is { } purge)
             {
@@ -273,7 +304,7 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
             }
         }
 
-        return default;
+        return new OrderedItem { HasWaited = true };
     }
 
     /// <summary>
@@ -325,7 +356,7 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
     {
         await CloseFeedAsync().ConfigureAwait(false);
         _feed = null;
-        Drop(_ => true);
+        _buffer.Clear();
 
         // The more runs are known, the fewer streams need yet another subscription.
         while (_runs.Count is > 0 and < WindowMax && LacksCut && await TryQueueAsync(50).ConfigureAwait(false))
@@ -333,10 +364,10 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
         }
 
         Cursor start = new(_topic);
-        foreach (StreamId stream in _head.Positions.Positions.Keys.Union(_served.Keys))
+        foreach (StreamId stream in _head.Positions.Positions.Keys.Union(_served.Keys).Union(Read.Positions.Keys))
         {
             Sequence known = _passed.TryGetValue(stream, out SlotRun run) ? run.End : _head.Positions.PositionOf(stream).Next;
-            start.Set(stream, hasWindow ? FeedItem.Never : new CursorPosition(known));
+            start.Set(stream, hasWindow ? FeedItem.Never : UnreadFrom(stream, known));
         }
 
         Dictionary<StreamId, Sequence> ends = [];
@@ -345,7 +376,7 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
         {
             if (!ends.ContainsKey(queued.Run.Stream.Id))
             {
-                start.Set(queued.Run.Stream.Id, new CursorPosition(queued.SlotAt(_position)));
+                start.Set(queued.Run.Stream.Id, UnreadFrom(queued.Run.Stream.Id, queued.SlotAt(_position)));
             }
 
             ends[queued.Run.Stream.Id] = queued.SlotAt(windowEnd);
@@ -360,9 +391,16 @@ internal sealed class OrderedReader(IOrderHost host, CutReader cuts, long buffer
         _feed = await host.OpenAsync(start, null).ConfigureAwait(false);
     }
 
+    /// <summary>R1: the caller's own position has the digest that shows a fork.</summary>
+    private CursorPosition UnreadFrom(StreamId stream, Sequence slot) =>
+        Read.PositionOf(stream) is var read && read.Next >= slot ? read : new CursorPosition(slot);
+
     private sealed record QueuedRun(VotedCut Cut, IReadOnlyList<VotedCut> EmptyCuts, SlotRun Run, long Position)
     {
         /// <summary>Returns the slot at a position, or the run's nearer end.</summary>
         public Sequence SlotAt(long position) => new(Run.First.Value + (ulong)Math.Clamp(position - Position, 0, Run.Count));
+
+        /// <summary>Returns the position of a slot, or that after the run.</summary>
+        public long PositionOf(Sequence slot) => Position + (long)(Math.Min(slot.Value, Run.End.Value) - Run.First.Value);
     }
 }

@@ -103,8 +103,11 @@ public sealed class DeliveredBatch
 
     internal Placement? Placement { get; init; }
 
-    /// <inheritdoc cref="DeliveryInOrder.CursorSlot"/>
-    internal Slot CursorSlot => Placement?.CursorSlot ?? Statement.Reference.Slot;
+    /// <summary>Whether its reader's place is a position in the order.</summary>
+    internal bool IsCommittedInOrder { get; init; }
+
+    /// <summary>The batch's place in a cursor.</summary>
+    internal Slot CursorSlot => IsCommittedInOrder ? Placement!.CursorSlot : Statement.Reference.Slot;
 
     internal BatchStatement Statement => _body.Statement.Statement;
 
@@ -169,6 +172,12 @@ public sealed class DeliveredBatch
     internal CursorPosition PositionAfter(int position) => NextSelected(position + 1) is var next && next >= Count
         ? new CursorPosition(CursorSlot.Sequence.Following, Statement.Digest)
         : new CursorPosition(CursorSlot.Sequence, Statement.Digest, MessagesTaken: next);
+
+    internal CommitPoint CommitPointAfter(int position) => new(CursorSlot.Stream, PositionAfter(position))
+    {
+        OrderBatch = Placement?.Position,
+        Ordered = IsCommittedInOrder ? new MessagePosition(Header.Id, Sequence, position) : null,
+    };
 
     /// <summary>Returns the messages in a pooled array, which goes to <see cref="ReturnMessages"/>. Their bytes are the batch's.</summary>
     internal DecodedMessage[] RentMessages()

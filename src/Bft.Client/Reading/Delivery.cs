@@ -6,7 +6,7 @@ using Bft.Protocol.Ordering;
 
 namespace Bft.Client;
 
-/// <summary>One verified message, in the order of its stream.</summary>
+/// <summary>One verified message, in the order of its stream, and in that of its topic if it has one.</summary>
 /// <remarks>It stays valid for as long as it is kept, and keeps its whole batch in memory.</remarks>
 /// <param name="Batch">The batch that contains the message.</param>
 /// <param name="Position">The message's position in the batch, from 0.</param>
@@ -35,8 +35,7 @@ public readonly record struct Delivery(DeliveredBatch Batch, int Position, Decod
     public OrderPosition? OrderPosition => Batch.OrderPosition is { } first ? first with { Index = Position } : null;
 
     /// <summary>What to keep in order to commit this message later, without keeping its batch in memory.</summary>
-    public CommitPoint CommitPoint =>
-        new(Batch.CursorSlot.Stream, Batch.PositionAfter(Position)) { Ordered = Batch.Placement is null ? null : MessagePosition };
+    public CommitPoint CommitPoint => Batch.CommitPointAfter(Position);
 
     /// <summary>The message. It is empty if there is an <see cref="Error"/>.</summary>
     public Message Message => Content.Message;

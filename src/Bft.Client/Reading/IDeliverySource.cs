@@ -1,5 +1,4 @@
 using System.Threading.Channels;
-using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Client;
@@ -21,6 +20,9 @@ internal interface IDeliverySource : IAsyncDisposable
     /// <summary>Whether all before <see cref="End"/> is delivered.</summary>
     bool HasReachedEnd { get; }
 
+    /// <summary>Whether the deliveries have ended because the order has, so that another source must go on.</summary>
+    bool IsOutdated => false;
+
     long WaitingBytes { get; }
 
     void OnTaken(long bytes);
@@ -35,8 +37,7 @@ internal readonly record struct DeliveryInOrder(ReceivedBatch Covered, bool IsPo
 
     public QueuedGap? Gap { get; init; }
 
-    public bool IsBatch => Purge is null && Gap is null;
+    public OrderStalled? Stall { get; init; }
 
-    /// <summary>The batch's place in a cursor.</summary>
-    public Slot CursorSlot => Placement?.CursorSlot ?? Covered.Batch.Reference.Slot;
+    public bool IsBatch => Purge is null && Gap is null && Stall is null;
 }

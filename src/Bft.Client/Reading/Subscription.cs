@@ -37,7 +37,7 @@ public sealed class Subscription : ISubscription
     public bool IsNewCursor => _reader.IsNewCursor;
 
     /// <summary>Where the subscription began. Do not change it.</summary>
-    public Cursor Start => _reader.Source.Start;
+    public Cursor Start => _reader.Start;
 
     /// <summary>Where its loop ends, or null if it follows the topic for ever. Do not change it.</summary>
     public Cursor? End => _reader.Source.End;
@@ -110,22 +110,19 @@ public sealed class Subscription : ISubscription
     }
 
     /// <inheritdoc/>
-    public Task CommitAsync(Delivery delivery, CancellationToken cancellationToken = default) => _reader.HasCursor
-        ? _reader.CommitAsync(delivery.Batch.CursorSlot.Stream, delivery.Batch.PositionAfter(delivery.Position), cancellationToken)
-        : Task.CompletedTask;
+    public Task CommitAsync(Delivery delivery, CancellationToken cancellationToken = default) =>
+        _reader.HasCursor ? _reader.CommitAsync(delivery.CommitPoint, cancellationToken) : Task.CompletedTask;
 
     /// <inheritdoc/>
     public Task CommitAsync(DeliveredBatch batch, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(batch);
-        return _reader.HasCursor
-            ? _reader.CommitAsync(batch.CursorSlot.Stream, batch.PositionAfter(batch.Count - 1), cancellationToken)
-            : Task.CompletedTask;
+        return CommitUpToAsync(batch.CommitPointAfter(batch.Count - 1), cancellationToken);
     }
 
     /// <inheritdoc cref="ISubscription.CommitAsync(Delivery, CancellationToken)"/>
     public Task CommitUpToAsync(CommitPoint point, CancellationToken cancellationToken = default) =>
-        _reader.HasCursor ? _reader.CommitAsync(point.Stream, point.Position, cancellationToken) : Task.CompletedTask;
+        _reader.HasCursor ? _reader.CommitAsync(point, cancellationToken) : Task.CompletedTask;
 
     /// <summary>Ends the subscription. A running loop ends after its current batch.</summary>
     /// <remarks>

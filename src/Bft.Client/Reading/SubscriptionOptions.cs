@@ -38,7 +38,7 @@ public sealed record SubscriptionOptions
     public Cursor? StartAt { get; init; }
 
     /// <summary>Begins with the topic's last so many messages that match <see cref="Subjects"/>.</summary>
-    /// <remarks>Publishers have no common order, so "last" follows the order in which the witnesses stored the batches.</remarks>
+    /// <remarks>In a topic without an order, "last" follows the sequence in which the witnesses stored the batches.</remarks>
     /// <value>From 0 to 1,000,000. The default is null. A cursor that already exists takes precedence.</value>
     public int? Tail { get; init; }
 
@@ -52,7 +52,10 @@ public sealed record SubscriptionOptions
     public DateTimeOffset? Since { get; init; }
 
     /// <summary>Ends the loop at the end that the topic has when the subscription is opened.</summary>
-    /// <remarks><inheritdoc cref="BftClient.GetHeadAsync" path="/remarks"/></remarks>
+    /// <remarks>
+    /// <inheritdoc cref="BftClient.GetHeadAsync" path="/remarks"/> In an ordered topic, the loop waits until the present messages
+    /// have their positions.
+    /// </remarks>
     public bool UntilEnd { get; init; }
 
     /// <summary>Ends the loop before these batches. Streams that it does not list are not delivered.</summary>
@@ -73,7 +76,7 @@ public sealed record SubscriptionOptions
     public IReadOnlyList<string>? Subjects { get; init; }
 
     /// <summary>Goes on when retention or a restore has taken messages that this reader has not read, and so loses them.</summary>
-    /// <remarks>A subscription with neither a <see cref="CursorName"/> nor <see cref="StartAt"/> always goes on.</remarks>
+    /// <remarks>A subscription with neither a <see cref="CursorName"/> nor a position to start at always goes on.</remarks>
     /// <value>
     /// The default is false: the loop throws <see cref="CursorGapException"/> or <see cref="CursorAheadException"/>.
     /// </value>
@@ -117,25 +120,28 @@ public sealed record SubscriptionOptions
     /// <value>The default is false, which waits for f + 1 witnesses.</value>
     public bool RequireQuorum { get; init; }
 
-    /// <summary>Delivers the messages of all publishers in the topic's one order. The topic must be ordered.</summary>
+    /// <summary>Demands the topic's order. Without it, the subscription follows the order only while the topic has one.</summary>
     /// <remarks>
-    /// A commit then covers all earlier messages. With <see cref="UntilEnd"/>, the loop waits until the present messages have
-    /// their positions. <see cref="StartAt"/>, <see cref="Tail"/>, <see cref="Since"/> and <see cref="Until"/> do not apply.
+    /// Each message then has a position, and a commit covers all earlier messages. A message whose position is lost counts as
+    /// a gap. <see cref="StartAt"/>, <see cref="Until"/> and <see cref="KnownEnd"/> do not apply.
     /// </remarks>
     public bool Ordered { get; init; }
 
-    /// <summary>With <see cref="Ordered"/>, begins at this position.</summary>
+    /// <summary>Reads an ordered topic without waiting for its order, so that two readers may get different sequences.</summary>
+    public bool IgnoreOrder { get; init; }
+
+    /// <summary>Begins at this position of the topic's order, and demands that as <see cref="Ordered"/> does.</summary>
     /// <value>The default is null. A cursor that already exists takes precedence.</value>
     public OrderPosition? StartAtPosition { get; init; }
 
     /// <summary>Returns a sentence that says which option is invalid, or null if all are valid.</summary>
     public string? WhyIllegal() =>
         CursorName is { Length: 0 or > 255 } ? "CursorName must have 1 to 255 characters."
-        : ((bool[])[StartAt is not null, Tail is not null, Since is not null, From == StartFrom.Latest]).Count(isSet => isSet) > 1
-            ? "Set only one of StartAt, Tail, Since and StartFrom.Latest."
-        : Ordered && (StartAt ?? Until ?? KnownEnd ?? Tail ?? (object?)Since) is not null
-            ? "An ordered subscription takes StartAtPosition, and none of StartAt, Tail, Since, Until and KnownEnd."
-        : StartAtPosition is not null && (!Ordered || From == StartFrom.Latest) ? "StartAtPosition needs Ordered, and excludes StartFrom.Latest."
+        : ((bool[])[StartAt is not null, StartAtPosition is not null, Tail is not null, Since is not null, From == StartFrom.Latest])
+            .Count(isSet => isSet) > 1
+            ? "Set only one of StartAt, StartAtPosition, Tail, Since and StartFrom.Latest."
+        : DemandsOrder && (IgnoreOrder || (StartAt ?? Until ?? KnownEnd) is not null)
+            ? "Ordered and StartAtPosition exclude IgnoreOrder, StartAt, Until and KnownEnd."
         : StartAtPosition is { Batch: < 0 or > OrderPosition.BatchMax } or { Index: < 0 } ? "StartAtPosition is out of range."
         : Tail is < 0 or > TailMax ? "Tail must be from 0 to 1,000,000."
         : UntilEnd && Until is not null ? "Set only one of Until and UntilEnd."
@@ -146,8 +152,13 @@ public sealed record SubscriptionOptions
     /// <summary>The start is not what this client has read, so a position beyond a stream's end shows no loss.</summary>
     internal bool HasForeignStart { get; init; }
 
+    /// <summary>The start is where this reader has got to, which may be ahead of what its cursor has committed.</summary>
+    internal bool IsResumed { get; init; }
+
+    internal bool DemandsOrder => Ordered || StartAtPosition is not null;
+
     /// <summary>Returns a copy of the position at which a reader begins. A saved cursor wins over <see cref="StartAt"/>.</summary>
-    internal Cursor CopyStart(Topic topic, CursorStore? cursor) => cursor?.Cursor.Copy() ?? StartAt?.Copy() ?? new Cursor(topic);
+    internal Cursor CopyStart(Topic topic, CursorStore? cursor) => ((IsResumed ? null : cursor?.Cursor) ?? StartAt ?? new Cursor(topic)).Copy();
 
     internal SubjectFilter? ToFilter() => Subjects is null ? null : new SubjectFilter(Subjects);
 }

@@ -16,6 +16,9 @@ public sealed class TopicEvent
     /// <summary>A purge. It comes at the start in a topic that was ever purged, and may come several times.</summary>
     public TopicPurged? Purge { get; internal init; }
 
+    /// <summary>Says why messages have waited for their positions for some seconds. The reader keeps waiting.</summary>
+    public OrderStalled? Stall { get; internal init; }
+
     /// <summary>Is true once, when all before <see cref="SubscriptionOptions.KnownEnd"/> has come or is gone.</summary>
     public bool IsKnownEndReached { get; internal init; }
 

@@ -46,6 +46,6 @@ public static class TopicFollower
 
     /// <summary>Reads from a position to the topic's end. That finds the gaps which no listing shows: lost and withheld batches.</summary>
     internal static async Task<List<SlotsSkipped>> FindGapsAsync(this BftClient client, Cursor from, CancellationToken cancellationToken) =>
-        await client.ReadAsync(from.Topic, new SubscriptionOptions { StartAt = from, UntilEnd = true }, cancellationToken)
+        await client.ReadAsync(from.Topic, new SubscriptionOptions { StartAt = from, UntilEnd = true, IgnoreOrder = true }, cancellationToken)
             .SelectMany(next => next.Gaps).ToListAsync(cancellationToken).ConfigureAwait(false);
 }

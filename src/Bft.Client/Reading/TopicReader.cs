@@ -2,13 +2,13 @@ using System.Runtime.CompilerServices;
 using Bft.Configuration;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
-using CursorPosition = Bft.Protocol.Receiving.CursorPosition;
+using Bft.Protocol.Receiving;
 
 namespace Bft.Client;
 
 /// <summary>The one reader of a topic. It yields batches, gaps and purges in one order, and keeps the durable cursor.</summary>
 /// <remarks>
-/// Its source waits out lost witnesses and changes of committee, and follows the topic's order if the options ask for that.
+/// Its source waits out lost witnesses and changes of committee. When the topic gets an order or loses it, another source goes on.
 /// It tells nobody of what it yields. <see cref="Subscription"/> and every other way to read a topic filter its events.
 /// One loop at a time may read it, and any thread may commit or dispose.
 /// </remarks>
@@ -19,6 +19,9 @@ internal sealed class TopicReader : IAsyncDisposable
 
     private readonly BftClient _client;
     private readonly CursorFile? _cursor;
+    private readonly SourceOpener _opener;
+    private readonly Cursor? _read; // what was yielded; null if the source never changes
+    private readonly bool _isContiguous; // whether no batch is left out before an end
     private readonly CursorReader _positions;
     private readonly SubjectFilter? _filter;
     private readonly UnmatchedBatches? _unmatched;
@@ -27,12 +30,19 @@ internal sealed class TopicReader : IAsyncDisposable
     private readonly Lazy<Task> _end;
     private readonly Lock _lock = new();
     private volatile bool _isClosed; // what is taken after the cursor's end would not be in it
+    private volatile IDeliverySource _source;
+    private volatile CursorMark? _mark;
     private DeliveredBatch? _current;
+    private bool _hasYieldedBatch;
 
-    private TopicReader(BftClient client, Topic topic, SubscriptionOptions options, CursorFile? cursor, IDeliverySource source)
+    private TopicReader(BftClient client, Topic topic, SubscriptionOptions options, CursorFile? cursor, SourceOpener opener, IDeliverySource source)
     {
         Topic = topic;
-        Source = source;
+        Start = source.Start;
+        _source = source;
+        _opener = opener;
+        _read = opener.FollowsOrder ? source.Start.Copy() : null;
+        _isContiguous = options.Until is null;
         _client = client;
         _cursor = cursor;
         _positions = new CursorReader(cursor?.Store, source.Start);
@@ -41,11 +51,14 @@ internal sealed class TopicReader : IAsyncDisposable
         _knownEnd = options.KnownEnd is { } end ? new KnownEndWatch(source.Start, end) : null;
         _names = topic == ClusterDirectory.Topic ? null : client.Committees.Directory;
         _end = new Lazy<Task>(EndAsync);
+        _mark = NewMark();
     }
 
     public Topic Topic { get; }
 
-    public IDeliverySource Source { get; }
+    public Cursor Start { get; }
+
+    public IDeliverySource Source => _source;
 
     public bool HasCursor => _cursor is not null;
 
@@ -71,8 +84,8 @@ internal sealed class TopicReader : IAsyncDisposable
                 : null;
             try
             {
-                IDeliverySource source = await OpenSourceAsync(client, topic, options, cursor, token).ConfigureAwait(false);
-                return new TopicReader(client, topic, options, cursor, source);
+                SourceOpener opener = new(client, topic, options, cursor);
+                return new TopicReader(client, topic, options, cursor, opener, await opener.OpenAsync(token).ConfigureAwait(false));
             }
             catch
             {
@@ -117,14 +130,27 @@ internal sealed class TopicReader : IAsyncDisposable
                 await CommitUnmatchedAsync().ConfigureAwait(false);
             }
 
-            if (!await Source.Deliveries.WaitToReadAsync(cancellationToken).ConfigureAwait(false) || _isClosed)
+            bool hasMore = await Source.Deliveries.WaitToReadAsync(cancellationToken).ConfigureAwait(false);
+            if (_isClosed || !(hasMore || Source.IsOutdated))
             {
                 return null;
+            }
+
+            if (!hasMore || await HasOrderChangedAsync(cancellationToken).ConfigureAwait(false))
+            {
+                await ChangeSourceAsync().ConfigureAwait(false);
+                continue;
             }
 
             if (!Source.Deliveries.TryPeek(out DeliveryInOrder next))
             {
                 continue;
+            }
+
+            if (next.Stall is { } stall)
+            {
+                Source.Deliveries.TryRead(out _);
+                return new TopicEvent { Stall = stall };
             }
 
             if (next.Purge is { } purge)
@@ -151,31 +177,50 @@ internal sealed class TopicReader : IAsyncDisposable
         }
     }
 
-    public async Task CommitAsync(StreamId stream, CursorPosition position, CancellationToken cancellationToken)
+    public async Task CommitAsync(CommitPoint point, CancellationToken cancellationToken)
     {
-        await _cursor!.CommitAsync(stream, position, cancellationToken).ConfigureAwait(false);
-        _unmatched?.OnCommitted(stream, position);
+        await _cursor!.CommitAsync(point.Stream, point.Position, Mark, cancellationToken).ConfigureAwait(false);
+        _unmatched?.OnCommitted(point.Stream, point.Position);
+
+        OrderMark? Mark() => _mark?.OnCommitting(point.Stream, point.Position, point.OrderBatch);
     }
 
     public ValueTask DisposeAsync() => new(_end.Value);
 
-    private static async Task<IDeliverySource> OpenSourceAsync(
-        BftClient client, Topic topic, SubscriptionOptions options, CursorFile? cursor, CancellationToken cancellationToken)
+    private CursorMark? NewMark() =>
+        _cursor is not null && _isContiguous && _opener is { FollowsOrder: true, Order: { } order } ? new CursorMark(order) : null;
+
+    /// <summary>An ordered source notices its end by itself, after all that it has queued.</summary>
+    private async ValueTask<bool> HasOrderChangedAsync(CancellationToken cancellationToken)
     {
-        CursorStore? saved = cursor is { Store.IsNew: false } ? cursor.Store : null;
-        SavedCursors.RequireSameKind(saved, topic, options);
-        if (cursor is { Store.IsNew: true })
+        if (!_opener.FollowsOrder || _opener.Order is not null)
         {
-            await client.Cursors.AcceptEarlierGapsAsync(cursor.Store, topic, options, cancellationToken).ConfigureAwait(false);
+            return false;
         }
 
-        if (options.Ordered)
+        // D9: the client's copy of the directory may be old, and the witnesses say so before they send a batch. Later
+        // changes hold no reader up, or one busy admin could slow them all.
+        if (!_hasYieldedBatch && _names is not null)
         {
-            return await OrderedSource.OpenAsync(client, topic, options, cursor, cancellationToken).ConfigureAwait(false);
+            await _names.CaughtUp.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        ReadPlan plan = await client.History.ResolveAsync(topic, options, saved, cancellationToken).ConfigureAwait(false);
-        return await WitnessSource.OpenAsync(client, plan, cursor, cancellationToken).ConfigureAwait(false);
+        return _opener.HasOrderChanged;
+    }
+
+    private async Task ChangeSourceAsync()
+    {
+        await Source.DisposeAsync().ConfigureAwait(false);
+        lock (_lock)
+        {
+            if (!_isClosed)
+            {
+                _source = _opener.Resume(_read!);
+
+                // A batch that the last source has yielded may be uncommitted, and may have any position.
+                _mark = _hasYieldedBatch ? null : NewMark();
+            }
+        }
     }
 
     /// <summary>Returns null if the reader was closed meanwhile.</summary>
@@ -186,7 +231,8 @@ internal sealed class TopicReader : IAsyncDisposable
             await named.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        (StreamId stream, Sequence sequence) = next.CursorSlot;
+        BatchRef reference = next.Covered.Batch.Reference;
+        (StreamId stream, Sequence sequence) = _opener.DemandsOrder ? next.Placement!.CursorSlot : reference.Slot;
         if (!_positions.IsLeased(stream, sequence) && !await TryLeaseAsync(stream, sequence, cancellationToken).ConfigureAwait(false))
         {
             return null;
@@ -200,12 +246,14 @@ internal sealed class TopicReader : IAsyncDisposable
             }
 
             Source.Deliveries.TryRead(out _);
-            DeliveredBatch batch = new(next.Covered, _positions.Take(stream, sequence), next.IsPossibleRepeat, _client.Cluster.Limits, _filter)
+            int taken = Math.Max(_positions.Take(stream, sequence), _positions.TakenOf(reference.Stream, reference.Sequence));
+            DeliveredBatch batch = new(next.Covered, taken, next.IsPossibleRepeat, _client.Cluster.Limits, _filter)
             {
                 Placement = next.Placement,
+                IsCommittedInOrder = _opener.DemandsOrder,
             };
             next.Covered.Batch.BodyOwner?.Dispose();
-            _knownEnd?.OnPassed(stream, sequence.Following);
+            OnYielded(reference, next.Placement);
             if (batch.FirstPosition < batch.Count)
             {
                 _unmatched?.OnDelivered(stream, sequence);
@@ -219,6 +267,18 @@ internal sealed class TopicReader : IAsyncDisposable
         }
     }
 
+    private void OnYielded(BatchRef batch, Placement? placement)
+    {
+        _hasYieldedBatch = true;
+        _knownEnd?.OnPassed(batch.Stream, batch.Sequence.Following);
+        _read?.Advance(batch);
+        if (placement is not null && _isContiguous)
+        {
+            _read?.Mark = new OrderMark(placement.Chain.Genesis.Id, placement.Position + 1);
+            _mark?.OnDelivered(batch.Slot, placement.Position);
+        }
+    }
+
     /// <summary>Retention often deletes in many streams at once, and a reader may have to ask the witnesses about each event.</summary>
     private List<SlotsSkipped> TakeGaps()
     {
@@ -227,6 +287,7 @@ internal sealed class TopicReader : IAsyncDisposable
         {
             SlotsSkipped gap = queued.Take();
             _knownEnd?.OnPassed(gap.Stream, gap.Floor);
+            _read?.Set(gap.Stream, new CursorPosition(gap.Floor));
             gaps.Add(gap);
         }
 
@@ -242,6 +303,10 @@ internal sealed class TopicReader : IAsyncDisposable
         {
             Source.Deliveries.TryRead(out _);
             _positions.Forget(purge);
+            foreach (StreamId stream in purge.Streams)
+            {
+                _read?.Forget(stream);
+            }
         }
 
         await (_cursor?.ForgetAsync(purge) ?? Task.CompletedTask).ConfigureAwait(false);
@@ -264,7 +329,24 @@ internal sealed class TopicReader : IAsyncDisposable
         return _cursor!.TryLeaseAsync(stream, sequence, cancellationToken);
     }
 
-    private Task CommitUnmatchedAsync() => _unmatched?.Take() is { Count: > 0 } due ? _cursor!.TryCommitAsync(due) : Task.CompletedTask;
+    private Task CommitUnmatchedAsync()
+    {
+        if (_unmatched?.Take() is not { Count: > 0 } due)
+        {
+            return Task.CompletedTask;
+        }
+
+        return _cursor!.TryCommitAsync(due, () =>
+        {
+            OrderMark? mark = null;
+            foreach ((StreamId stream, CursorPosition position) in due)
+            {
+                mark = _mark?.OnCommitting(stream, position, null);
+            }
+
+            return mark;
+        });
+    }
 
     private async Task EndAsync()
     {

@@ -142,7 +142,7 @@ internal sealed class GroupTopic : IProgressStore
         }
 
         // Snapshots make up for what retention deletes here, so the gaps are no news for the application.
-        SubscriptionOptions options = new() { StartAt = start, KnownEnd = head };
+        SubscriptionOptions options = new() { StartAt = start, KnownEnd = head, IgnoreOrder = true };
         await foreach (TopicEvent next in _client.ReadAsync(_topic, options, cancellationToken).ConfigureAwait(false))
         {
             foreach (SlotsSkipped gap in next.Gaps)

@@ -60,7 +60,7 @@ internal sealed class JobReader(
             await _duplicates.ReadBackAsync(starts, cancellationToken).ConfigureAwait(false);
         }
 
-        SubscriptionOptions options = new() { StartAt = start, QueueBytesMax = QueueBytesMax };
+        SubscriptionOptions options = new() { StartAt = start, QueueBytesMax = QueueBytesMax, IgnoreOrder = true };
         await foreach (TopicEvent next in bus.Client.ReadAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false))
         {
             if (next.Purge is { } purge)

@@ -106,7 +106,7 @@ internal sealed class MessageFetcher(TopicStreams streams)
         }
 
         Dictionary<StreamId, Sequence> floors = [];
-        SubscriptionOptions options = new() { StartAt = start, Until = until, KnownEnd = until };
+        SubscriptionOptions options = new() { StartAt = start, Until = until, KnownEnd = until, IgnoreOrder = true };
         await foreach (TopicEvent next in streams.Client.ReadAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false))
         {
             foreach (SlotsSkipped gap in next.Gaps)

@@ -78,6 +78,9 @@ internal sealed record Cut(
         ? later.Previous == Digest && later.First == End
         : later.Height > Height && later.First >= End;
 
+    /// <summary>Counts the slots before an earlier position that are not purged. A purge since then makes it 0 or less.</summary>
+    public long SlotsBefore(long position) => Frontier.Slots - (End - position);
+
     /// <summary>Returns the position of a slot, or null if the cut does not have it.</summary>
     public long? PositionOf(Slot slot)
     {

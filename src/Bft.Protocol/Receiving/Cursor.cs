@@ -17,6 +17,9 @@ public readonly record struct CursorPosition(Sequence Next, Digest Last = defaul
     public override int GetHashCode() => Next.GetHashCode();
 }
 
+/// <summary>O13: a cursor has passed all batches that come before this position of an order.</summary>
+internal readonly record struct OrderMark(Digest Order, long Position);
+
 /// <summary>Where a reader is in a topic: a position per stream; streams that are not listed are read from their beginning (R3).</summary>
 /// <remarks>As large as the topic has streams that the reader met, about 80 bytes each.</remarks>
 public sealed class Cursor(Topic topic)
@@ -33,13 +36,30 @@ public sealed class Cursor(Topic topic)
 
     public CursorPosition PositionOf(StreamId stream) => _positions.GetValueOrDefault(stream);
 
-    public void Set(StreamId stream, CursorPosition position) => _positions[stream] = position;
+    /// <summary>Spares an ordered reader the search for its start. It is not encoded, and a step back clears it.</summary>
+    internal OrderMark? Mark { get; set; }
+
+    public void Set(StreamId stream, CursorPosition position)
+    {
+        if (Mark is not null && position.Next < PositionOf(stream).Next)
+        {
+            Mark = null;
+        }
+
+        _positions[stream] = position;
+    }
 
     /// <summary>The reader took this batch whole.</summary>
     public void Advance(BatchRef taken) => Set(taken.Stream, new CursorPosition(taken.Sequence.Following, taken.Digest));
 
     /// <summary>The stream is gone from the topic.</summary>
-    public void Forget(StreamId stream) => _positions.Remove(stream);
+    public void Forget(StreamId stream)
+    {
+        if (_positions.Remove(stream))
+        {
+            Mark = null;
+        }
+    }
 
     public Cursor Copy()
     {
@@ -49,6 +69,7 @@ public sealed class Cursor(Topic topic)
             copy.Set(stream, position);
         }
 
+        copy.Mark = Mark;
         return copy;
     }
 

@@ -49,7 +49,7 @@ public sealed class OrderTests : DirectoryCluster
         Assert.Equal(texts[5..], await ReadAsync(Listed, Bids, saved));
         await Listed.Cursors.ResetAsync(topic, saved with { StartAtPosition = new OrderPosition(22) }, Token);
         Assert.Equal(texts[22..], await ReadAsync(Listed, Bids, saved));
-        await Assert.ThrowsAsync<OrderException>(() => ReadAsync(Listed, Bids, saved with { Ordered = false }));
+        await Assert.ThrowsAsync<OrderException>(() => ReadAsync(Listed, Bids, saved with { Ordered = false, IgnoreOrder = true }));
     }
 
     [Fact]

@@ -334,7 +334,7 @@ public sealed class CursorTests(SharedCluster shared)
             await store.TryLeaseAsync(streams[0], new Sequence(7), default);
             for (ulong i = 1; i <= 600; i++) // each a block of 4 KiB: 2.4 MiB
             {
-                await store.CommitAsync(streams[i % 3], new CursorPosition(new Sequence(i), Sha256.Hash([(byte)(i % 251)])), default);
+                await store.CommitAsync(streams[i % 3], new CursorPosition(new Sequence(i), Sha256.Hash([(byte)(i % 251)])), () => null, default);
             }
         }
 
@@ -355,7 +355,7 @@ public sealed class CursorTests(SharedCluster shared)
         CursorPosition position = new(new Sequence(7), Sha256.Hash([7]));
         using (CursorFile store = CursorFile.Open(data.Path, "c", topic))
         {
-            await Task.WhenAll(streams.Select(stream => store.CommitAsync(stream, position, CancellationToken.None)));
+            await Task.WhenAll(streams.Select(stream => store.CommitAsync(stream, position, () => null, CancellationToken.None)));
         }
 
         using CursorFile after = CursorFile.Open(data.Path, "c", topic);

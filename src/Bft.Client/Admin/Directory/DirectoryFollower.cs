@@ -66,6 +66,9 @@ internal sealed class DirectoryFollower
     /// <summary>An admin's command spends at most this long at a time on the changes of other organisations.</summary>
     public TimeSpan OthersWaitMax { get; set; } = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>Completes when the changes that are announced by now have been read, or after some seconds.</summary>
+    public Task CaughtUp => _caughtUp;
+
     public Signal Changed { get; } = new();
 
     /// <summary>Ends after the client was disposed.</summary>
@@ -181,8 +184,8 @@ internal sealed class DirectoryFollower
         SubscriptionOptions options = onlyOwn
             ? await PassingOthersAsync(copy, cancellationToken).ConfigureAwait(false)
             : new() { StartAt = copy.Cursor.Copy(), UntilEnd = true };
-        TopicReader reader = await TopicReader.OpenAsync(_client, ClusterDirectory.Topic, options with { AllowGaps = true }, cancellationToken)
-            .ConfigureAwait(false);
+        options = options with { AllowGaps = true, IgnoreOrder = true };
+        TopicReader reader = await TopicReader.OpenAsync(_client, ClusterDirectory.Topic, options, cancellationToken).ConfigureAwait(false);
         await using (reader.ConfigureAwait(false))
         {
             if (copy.Cursor.Positions.Keys.Any(stream => !reader.Source.End!.Positions.ContainsKey(stream)))

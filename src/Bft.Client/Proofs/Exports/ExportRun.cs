@@ -129,8 +129,8 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
 
     private async Task ReadAsync(SubscriptionOptions options)
     {
-        // The file names its gaps.
-        options = options with { AllowGaps = true, OnSkipped = _gaps.Enqueue + options.OnSkipped };
+        // The file names its gaps. It has a position for each batch, or for none.
+        options = options with { AllowGaps = true, IgnoreOrder = !options.DemandsOrder, OnSkipped = _gaps.Enqueue + options.OnSkipped };
         Cursor end = await host.ReadAsync(options, Write).ConfigureAwait(false);
 
         // B7: a restore excuses some links, so the writer must know it.

@@ -59,7 +59,7 @@ public sealed class ClientReceipts
         Cursor end = new(topic);
         end.Set(position.Stream, new CursorPosition(position.Sequence.Following));
         start.Set(position.Stream, new CursorPosition(position.Sequence));
-        SubscriptionOptions options = new() { StartAt = start, Until = end, KnownEnd = end, QueueBytesMax = 1 };
+        SubscriptionOptions options = new() { StartAt = start, Until = end, KnownEnd = end, QueueBytesMax = 1, IgnoreOrder = true };
         DeliveredBatch? batch = await _client.ReadAsync(topic, options, cancellationToken).Batches()
             .FirstOrDefaultAsync(cancellationToken).ConfigureAwait(false);
         return position.Index < batch?.Count ? batch : null;

@@ -191,7 +191,7 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
     {
         Dictionary<StreamId, CredibleStream> behind =
             round.Streams.Where(stream => NextOf(stream.Header) < stream.Due).ToDictionary(stream => stream.Header.Id);
-        SubscriptionOptions options = new() { StartAt = _next.Copy(), HasForeignStart = true, QueueBytesMax = TurnBytes };
+        SubscriptionOptions options = new() { StartAt = _next.Copy(), HasForeignStart = true, QueueBytesMax = TurnBytes, IgnoreOrder = true };
         await foreach (DeliveredBatch batch in relay.Client.ReadAsync(topic.Name, options, turn.Token).Batches().ConfigureAwait(false))
         {
             if (batch.Sequence < NextOf(batch.Header))

@@ -95,7 +95,7 @@ internal sealed class RelayedTopic : IAsyncDisposable
 
     private async Task ReadAsync()
     {
-        SubscriptionOptions options = new() { From = StartFrom.Latest };
+        SubscriptionOptions options = new() { From = StartFrom.Latest, IgnoreOrder = true };
         await foreach (DeliveredBatch batch in _relay.Client.ReadAsync(Name, options, _over.Token).Batches().ConfigureAwait(false))
         {
             Add(CopyOf(batch));

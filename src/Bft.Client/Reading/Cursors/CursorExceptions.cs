@@ -39,10 +39,13 @@ public sealed class CursorGapException : SubscriptionException
     /// <summary>The first gap that the reader has met. Other streams may have gaps too.</summary>
     public SlotsSkipped Gap { get; }
 
-    private static string CauseOf(Topic topic, SlotsSkipped gap) => gap.IsWithheld
-        ? $"Topic '{topic}': batch {gap.First} of stream {gap.Stream} has dead letters whose jobs this identity may not read"
-        : $"Topic '{topic}': {(gap.IsLost ? "a restore from backups has lost" : "retention has deleted")} "
-            + $"the unread batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream}";
+    private static string CauseOf(Topic topic, SlotsSkipped gap) => gap switch
+    {
+        { IsWithheld: true } => $"Topic '{topic}': batch {gap.First} of stream {gap.Stream} has dead letters whose jobs this identity may not read",
+        { IsOfOrder: true } => $"Topic '{topic}': the unread positions {gap.First} to {gap.Floor.Preceding} of its order are deleted or lost",
+        _ => $"Topic '{topic}': {(gap.IsLost ? "a restore from backups has lost" : "retention has deleted")} "
+            + $"the unread batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream}",
+    };
 
     private static string Describe(Topic topic, SlotsSkipped gap, string reader, string arguments, string method) =>
         $"{CauseOf(topic, gap)}, so {reader} has stopped. To go on without them, run "

@@ -91,12 +91,15 @@ internal sealed class CursorFile : IDisposable
 
     /// <inheritdoc cref="CursorStore.Commit"/>
     /// <exception cref="ObjectDisposedException">The cursor was closed before.</exception>
-    public async Task CommitAsync(StreamId stream, CursorPosition position, CancellationToken cancellationToken) =>
-        ObjectDisposedException.ThrowIf(!await TryWriteAsync(() => Store.Commit(stream, position), isLast: false, cancellationToken).ConfigureAwait(false), typeof(Subscription));
+    public async Task CommitAsync(StreamId stream, CursorPosition position, Func<OrderMark?> mark, CancellationToken cancellationToken)
+    {
+        bool isWritten = await TryWriteAsync(() => Store.Commit(stream, position, mark()), isLast: false, cancellationToken).ConfigureAwait(false);
+        ObjectDisposedException.ThrowIf(!isWritten, typeof(Subscription));
+    }
 
     /// <summary>Commits positions in several streams with one flush. It does nothing if the cursor was closed before.</summary>
-    public Task TryCommitAsync(IReadOnlyList<KeyValuePair<StreamId, CursorPosition>> positions) =>
-        TryWriteAsync(() => Store.CommitAll(positions), isLast: false, CancellationToken.None);
+    public Task TryCommitAsync(IReadOnlyList<KeyValuePair<StreamId, CursorPosition>> positions, Func<OrderMark?> mark) =>
+        TryWriteAsync(() => Store.CommitAll(positions, mark()), isLast: false, CancellationToken.None);
 
     /// <inheritdoc cref="CursorStore.Forget"/>
     public Task ForgetAsync(Purge purge) => TryWriteAsync(() => Store.Forget(purge), isLast: false, CancellationToken.None);

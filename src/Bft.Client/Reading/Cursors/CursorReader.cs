@@ -39,6 +39,12 @@ internal sealed class CursorReader(CursorStore? store, Cursor start)
         }
 
         _delivered[stream] = sequence.Following;
+        return TakenOf(stream, sequence);
+    }
+
+    /// <summary>Returns how many messages of a slot the application took before the subscription began.</summary>
+    public int TakenOf(StreamId stream, Sequence sequence)
+    {
         CursorPosition position = _start.PositionOf(stream);
         return position.Next == sequence ? position.MessagesTaken : 0;
     }

@@ -39,6 +39,9 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     /// <summary>The lease of this id is a hash of the lost batches that the reader was last told of (B6).</summary>
     private static StreamId Lost { get; } = new(Sha256.Hash("bft.lost"u8));
 
+    /// <summary>O13: the position of this id is the cursor's mark, and its digest is the order's id.</summary>
+    private static StreamId Marked { get; } = new(Sha256.Hash("bft.mark"u8));
+
     /// <summary>The accepted floor of this id is the number of declared restores whose losses are accepted (R12).</summary>
     private static StreamId Restores { get; } = new(Sha256.Hash("bft.restores"u8));
 
@@ -69,7 +72,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     /// <summary>No earlier run used it.</summary>
     public bool IsNew { get; }
 
-    /// <summary>Whether its one position is that of an order.</summary>
+    /// <summary>Whether it has a position in an order, which covers all batches before that.</summary>
     public bool IsOrdered => !_found.GetValueOrDefault(Begun).IsFirst;
 
     /// <summary>The counter of the last purge that an earlier run has seen, or 0.</summary>
@@ -139,6 +142,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
             Append(stream, position);
         }
 
+        AppendMark(start.Mark);
         Append(Begun, new Sequence(isOrdered ? 1UL : 0));
         SaveGaps();
     }
@@ -158,6 +162,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
             Set(stream, to);
         }
 
+        AppendMark(start.Mark ?? default(OrderMark));
         Append(Begun, new Sequence(isOrdered ? 1UL : 0));
         SaveGaps();
     }
@@ -197,20 +202,22 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     }
 
     /// <summary>Makes the position durable, unless the cursor is beyond it.</summary>
-    public void Commit(StreamId stream, CursorPosition position)
+    public void Commit(StreamId stream, CursorPosition position, OrderMark? mark = null)
     {
         Append(stream, position);
+        AppendMark(mark);
         Flush();
     }
 
     /// <summary>Makes positions in several streams durable together.</summary>
-    public void CommitAll(IEnumerable<KeyValuePair<StreamId, CursorPosition>> positions)
+    public void CommitAll(IEnumerable<KeyValuePair<StreamId, CursorPosition>> positions, OrderMark? mark = null)
     {
         foreach ((StreamId stream, CursorPosition position) in positions)
         {
             Append(stream, position);
         }
 
+        AppendMark(mark);
         Flush();
     }
 
@@ -265,6 +272,10 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
         {
             _gaps[stream] = sequence;
             _savedGaps[stream] = sequence;
+        }
+        else if (stream == Marked)
+        {
+            Cursor.Mark = new OrderMark(new Digest(head.Slice(Digest.Length + 8, Digest.Length)), (long)sequence.Value);
         }
         else
         {
@@ -324,6 +335,20 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     private void Set(StreamId stream, CursorPosition position)
     {
         Cursor.Set(stream, position);
+        AppendPosition(stream, position);
+    }
+
+    private void AppendMark(OrderMark? mark)
+    {
+        if (mark is (Digest order, long position))
+        {
+            Cursor.Mark = mark;
+            AppendPosition(Marked, new CursorPosition(new Sequence((ulong)position), order));
+        }
+    }
+
+    private void AppendPosition(StreamId stream, CursorPosition position)
+    {
         Span<byte> head = stackalloc byte[PositionLength];
         stream.Digest.CopyTo(head);
         BinaryPrimitives.WriteUInt64LittleEndian(head[Digest.Length..], position.Next.Value);
@@ -354,6 +379,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
     private void Compact()
     {
         long segment = _journal.Roll();
+        OrderMark? mark = Cursor.Mark;
         foreach ((StreamId stream, CursorPosition position) in Cursor.Positions.ToArray())
         {
             Cursor.Forget(stream);
@@ -365,6 +391,7 @@ internal sealed class CursorStore : IJournalReplay, IDisposable
             Append(stream, lease);
         }
 
+        AppendMark(mark);
         _savedGaps.Clear();
         AppendGaps();
         Write();

@@ -17,7 +17,10 @@ internal sealed class PositionGuard(Topic topic, SubscriptionOptions options, Cu
     /// <summary>Whether nothing more may be delivered.</summary>
     public bool IsStopped => _stop is not null;
 
-    private bool IsOn => !options.AllowGaps && (cursor is not null || options.StartAt is not null);
+    public bool IsOn => !options.AllowGaps && (cursor is not null || options.StartAt is not null || options.StartAtPosition is not null);
+
+    /// <summary>A position within an order does not say which streams the reader has begun, so it counts for all.</summary>
+    private bool IsAtBeginning => options.From == StartFrom.Earliest && (options.StartAtPosition ?? default) == default;
 
     /// <summary>Returns the reason for a stop, the first time that it is asked after one.</summary>
     public SubscriptionException? TakeNewStop()
@@ -72,7 +75,7 @@ internal sealed class PositionGuard(Topic topic, SubscriptionOptions options, Cu
     {
         if (cursor is null)
         {
-            return !_read.Contains(gap.Stream) && options.StartAt!.PositionOf(gap.Stream) == default;
+            return !_read.Contains(gap.Stream) && IsAtBeginning && (options.StartAt?.PositionOf(gap.Stream) ?? default) == default;
         }
 
 #if PLANTED
@@ -83,7 +86,8 @@ internal sealed class PositionGuard(Topic topic, SubscriptionOptions options, Cu
 #endif
 
         // Retention goes on while a new cursor looks for the oldest batch that is kept.
-        bool isBeforeStart = _read.Count == 0 && gap.Floor <= cursor.EndWhenBegun?.PositionOf(gap.Stream).Next;
+        bool isBeforeStart = _read.Count == 0
+            && (gap.IsOfOrder ? cursor.IsNew && IsAtBeginning : gap.Floor <= cursor.EndWhenBegun?.PositionOf(gap.Stream).Next);
         return isBeforeStart || gap.Floor <= cursor.AcceptedFloorOf(gap.Stream) || (gap.IsLost && restores <= cursor.AcceptedRestores);
     }
 }

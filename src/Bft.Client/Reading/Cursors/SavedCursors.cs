@@ -60,9 +60,8 @@ public sealed class SavedCursors
         string name = to.CursorName ?? throw new ArgumentException("Set CursorName to the cursor that is to be reset.", nameof(to));
         Cursor start = await _client.FindStartAsync(topic, to, cancellationToken).ConfigureAwait(false) ?? new Cursor(topic);
         using CursorFile cursor = await Task.Run(() => Open(topic, name, to.ToFilter()), cancellationToken).ConfigureAwait(false);
-        RequireSameKind(cursor.Store, topic, to);
         await AcceptEarlierGapsAsync(cursor.Store, topic, to, cancellationToken).ConfigureAwait(false);
-        await Task.Run(() => cursor.Reset(start, to.Ordered), cancellationToken).ConfigureAwait(false);
+        await Task.Run(() => cursor.Reset(start, to.DemandsOrder), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Lets a cursor go on without the unread messages that retention or a restore has taken by now.</summary>
@@ -87,11 +86,18 @@ public sealed class SavedCursors
         CursorStore store = cursor.Store;
         List<SlotsSkipped> gaps = [];
 
+        (Cursor read, SlotsSkipped? missing) = await _client.Orders.ToStreamsAsync(store.Cursor, cancellationToken).ConfigureAwait(false);
+        if (missing is not null && store.AcceptedFloorOf(missing.Stream) < missing.Floor)
+        {
+            gaps.Add(missing);
+            store.AcceptGap(missing.Stream, missing.Floor);
+        }
+
         // B4: a hole in a closed stream shows only to a question from its first slot.
-        (StreamFigures[] streams, _) = await _client.History.CountFromAsync(store.Cursor, cancellationToken).ConfigureAwait(false);
+        (StreamFigures[] streams, _) = await _client.History.CountFromAsync(read, cancellationToken).ConfigureAwait(false);
         foreach (StreamFigures stream in streams)
         {
-            Sequence first = new(Math.Max(store.Cursor.PositionOf(stream.Stream).Next.Value, store.AcceptedFloorOf(stream.Stream).Value));
+            Sequence first = new(Math.Max(read.PositionOf(stream.Stream).Next.Value, store.AcceptedFloorOf(stream.Stream).Value));
             if (first < stream.Start)
             {
                 gaps.Add(new SlotsSkipped(stream.Stream, first, stream.Start));
@@ -99,9 +105,9 @@ public sealed class SavedCursors
             }
         }
 
-        if (LetterSources.AppliesTo(topic) && !store.IsOrdered)
+        if (LetterSources.AppliesTo(topic))
         {
-            foreach (SlotsSkipped gap in await _client.FindGapsAsync(store.Cursor, cancellationToken).ConfigureAwait(false))
+            foreach (SlotsSkipped gap in await _client.FindGapsAsync(read, cancellationToken).ConfigureAwait(false))
             {
                 if (gap.IsWithheld && store.AcceptedWithheldOf(gap.Stream) < gap.Floor)
                 {
@@ -125,7 +131,7 @@ public sealed class SavedCursors
     public Task CheckAsync(Cursor position, string name, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(position);
-        bool isOrdered = _client.Cluster.OrderOf(position.Topic) is { } order && position.Positions.ContainsKey(new StreamId(order));
+        bool isOrdered = _client.Cluster.OrderOf(position.Topic) is { } order && position.PositionOf(new StreamId(order)) != default;
         return isOrdered ? Task.CompletedTask : _client.History.CheckAsync(position, name, cancellationToken);
     }
 
@@ -136,7 +142,7 @@ public sealed class SavedCursors
         Cursor end = new(topic);
         try
         {
-            bool hasHistory = start is { From: StartFrom.Earliest, Ordered: false };
+            bool hasHistory = start.From == StartFrom.Earliest && (start.StartAtPosition ?? default) == default;
             foreach (StreamFigures stream in hasHistory ? await ListStreamsAsync(topic, cancellationToken).ConfigureAwait(false) : [])
             {
                 if (start.StartAt is null || start.StartAt.PositionOf(stream.Stream) == default)
@@ -153,16 +159,6 @@ public sealed class SavedCursors
 
         store.AcceptRestores(_client.Cluster.Committee.Restores.Count);
         store.EndWhenBegun = end;
-    }
-
-    /// <summary>O7: an ordered cursor holds a position in the order, and any other holds one for each stream.</summary>
-    internal static void RequireSameKind(CursorStore? saved, Topic topic, SubscriptionOptions options)
-    {
-        if (saved is { IsNew: false } && saved.IsOrdered != options.Ordered)
-        {
-            throw new OrderException(topic, $"the cursor '{options.CursorName}' was made for reading {(saved.IsOrdered ? "in" : "without the")} "
-                + "order. Use it in the same way, or choose another name.");
-        }
     }
 
     /// <summary>Deletes a cursor, also a damaged one. Returns false if there is no such cursor.</summary>

@@ -18,6 +18,7 @@ internal sealed class HistoryHost(BftClient client) : IHistoryHost
 
     public async Task ReadAsync(Topic topic, SubscriptionOptions options, Action<DeliveredBatch> onBatch, CancellationToken cancellationToken)
     {
+        options = options with { IgnoreOrder = true };
         await foreach (DeliveredBatch batch in client.ReadAsync(topic, options, cancellationToken).Batches().ConfigureAwait(false))
         {
             onBatch(batch);

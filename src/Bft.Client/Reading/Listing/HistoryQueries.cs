@@ -85,6 +85,7 @@ internal sealed class HistoryQueries(IHistoryHost host)
         // R12 guards the application's own position, and not one that is found here.
         options = options with { AllowGaps = options.AllowGaps || options is { CursorName: null, StartAt: null } };
         bool isResumed = saved is not null;
+        bool isUntilEnd = options.UntilEnd;
         int? tail = isResumed ? null : options.Tail;
         Cursor? start = !isResumed && options.Since is { } since
             ? await PositionsSinceAsync(topic, since, cancellationToken).ConfigureAwait(false)
@@ -117,10 +118,23 @@ internal sealed class HistoryQueries(IHistoryHost host)
             Since = null,
             UntilEnd = false,
         };
-        return new ReadPlan(topic, options, end);
+        return new ReadPlan(topic, options, end) { IsUntilEnd = isUntilEnd };
     }
 
-    private void CheckPosition(Cursor? position, TopicEnd end, CursorStore? saved = null, SubscriptionOptions? reader = null)
+    /// <summary>Returns the first slot of each stream that is kept, at or above a position.</summary>
+    public async Task<Cursor> FindFloorsAsync(Cursor from, CancellationToken cancellationToken)
+    {
+        Cursor floors = new(from.Topic);
+        foreach (StreamFigures stream in (await CountFromAsync(from, cancellationToken).ConfigureAwait(false)).Streams)
+        {
+            floors.Set(stream.Stream, new CursorPosition(stream.Start));
+        }
+
+        return floors;
+    }
+
+    /// <summary>R10, R12: reports a position beyond an end that was found after it, or stops the reader.</summary>
+    public void CheckPosition(Cursor? position, TopicEnd end, CursorStore? saved = null, SubscriptionOptions? reader = null)
     {
         bool isPurged = PositionCheck.IsPurged(end.PurgedUpTo, saved?.PurgedUpTo ?? 0, end.IsAfterRestore);
         if (position is null || PositionCheck.Beyond(position, end.Positions, end.Unconfirmed, isPurged) is not [_, ..] lost)

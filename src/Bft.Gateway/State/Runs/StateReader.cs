@@ -28,7 +28,9 @@ internal sealed class StateReader(BftClient client, Topic topic)
 
     /// <summary>Reads up to an end, or for ever without one.</summary>
     public IAsyncEnumerable<TopicEvent> ReadAsync(Cursor start, Cursor? end, CancellationToken cancellationToken) => client.FollowAsync(
-        topic, new() { StartAt = start, Until = end, KnownEnd = end, QueueBytesMax = 4 << 20, RequireQuorum = true }, cancellationToken);
+        topic,
+        new() { StartAt = start, Until = end, KnownEnd = end, QueueBytesMax = 4 << 20, RequireQuorum = true, IgnoreOrder = true },
+        cancellationToken);
 
     /// <summary>Another key's records must not set the state.</summary>
     public List<StateRecord> RecordsOf(DeliveredBatch batch) => !client.IsOwn(batch.Header.Publisher) ? [] :
