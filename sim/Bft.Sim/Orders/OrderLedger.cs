@@ -18,6 +18,7 @@ internal sealed class OrderLedger(OrdersRun run)
     private readonly Dictionary<StoredStream, int> _ordered = [];
     private readonly List<(Cut Cut, long FinalMs, long Slots)> _cuts = [];
     private readonly List<(StoredStream? Stream, Slot Slot, int Cut)> _positions = [];
+    private readonly Dictionary<Slot, long> _positionOf = [];
     private readonly List<Charter> _charters = [run.Chain.Genesis.Charter];
     private long _scannedVersion;
     private long _lastFinalTerm;
@@ -34,6 +35,9 @@ internal sealed class OrderLedger(OrdersRun run)
     public long Deliveries { get; private set; }
 
     public long Skips { get; private set; }
+
+    /// <summary>The batches that cursors have got without a position.</summary>
+    public long Unplaced { get; set; }
 
     /// <summary>Whether correct orderers have committed to different cuts at the next height.</summary>
     public bool HasSplitLocks => Signed.AsEnumerable().Reverse().Select(one => one.Cut).OfType<Cut>()
@@ -68,6 +72,11 @@ internal sealed class OrderLedger(OrdersRun run)
     }
 
     public bool IsOrdered(StoredStream stream, int end) => run.Topic.IsPurged(stream) || _ordered.GetValueOrDefault(stream) >= end;
+
+    public long? PositionOf(Slot slot) => _positionOf.TryGetValue(slot, out long position) ? position : null;
+
+    /// <summary>Tells whether a correct orderer's proof of a position is kept.</summary>
+    public bool IsProvable(long position) => HasProof(_positions[(int)position].Cut);
 
     public IEnumerable<OrdererSignature> CertifiedSignaturesOf(OrderVote vote) => _certified.GetValueOrDefault(vote) ?? [];
 
@@ -316,6 +325,7 @@ internal sealed class OrderLedger(OrdersRun run)
         for (int slot = first; slot < end; slot++)
         {
             _positions.Add((slot < stream.Batches.Count ? stream : null, new Slot(stream.Header.Id, new Sequence((ulong)slot)), Cuts));
+            _positionOf[_positions[^1].Slot] = _positions.Count - 1;
         }
     }
 }

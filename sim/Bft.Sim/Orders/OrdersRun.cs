@@ -25,10 +25,12 @@ internal sealed class OrdersRun
     private readonly List<NamedSignatures> _keys = [];
     private readonly List<SimulatedOrderer> _orderers = [];
     private readonly List<SimulatedReader> _readers = [];
+    private readonly SimulatedConsumer _consumer;
     private readonly StoredStream?[] _publishers = new StoredStream?[3];
     private readonly int _faultsPerMinute;
     private readonly int _batchesPerMinute;
     private readonly bool _deletes;
+    private readonly bool _keepsUntilDone;
     private readonly bool _purges;
     private readonly bool _replaces;
     private readonly bool _restores;
@@ -45,6 +47,7 @@ internal sealed class OrdersRun
         _purges = Random.Next(4) == 0;
         _replaces = Random.Next(3) == 0;
         _restores = seed % 5 == 0;
+        _keepsUntilDone = seed % 3 == 0;
         _endsInBlackout = Random.Next(6) == 0;
         PauseMs = Random.Next(3) * 100;
         RefreshMs = Random.Next(2) == 0 ? null : 30_000;
@@ -52,6 +55,7 @@ internal sealed class OrdersRun
         Wanted = NewCharter([]);
         Chain = new CharterChain(OrderGenesis.Sign(default, Topic.Name, Wanted, new NamedSignatures(255)), NamedSignatures.Scheme);
         Ledger = new OrderLedger(this);
+        _consumer = new SimulatedConsumer(this);
     }
 
     public Random Random { get; }
@@ -136,6 +140,7 @@ internal sealed class OrdersRun
             _readers[^1].Start(0, untilEnd: false);
         }
 
+        _consumer.Start(untilEnd: false);
         Await("the faults' end", () => !HasFaults, batchesPerMinute: _batchesPerMinute);
         if (_endsInBlackout)
         {
@@ -163,6 +168,12 @@ internal sealed class OrdersRun
         _readers.Add(new SimulatedReader(this));
         _readers[^1].Start(Random.Next(2) * Random.NextInt64(Ledger.End + 1), untilEnd: true);
         Await("the readers", () => _readers.All(reader => reader.HasEnded || reader.Position >= Ledger.End) && _readers[^1].HasEnded);
+        if (_consumer.HasEnded)
+        {
+            _consumer.Start(untilEnd: Random.Next(2) == 0);
+        }
+
+        Await("the consumer", () => _consumer.HasAll);
         RequireSilence();
     }
 
@@ -242,6 +253,8 @@ internal sealed class OrdersRun
         {
             reader.Step();
         }
+
+        _consumer.Step();
     }
 
     private void Publish(int publisher)
@@ -280,6 +293,11 @@ internal sealed class OrdersRun
             }
         }
 
+        if (IsDue(_faultsPerMinute))
+        {
+            StrikeConsumer();
+        }
+
         if (_deletes && IsDue(20))
         {
             Delete(Random.Next(2) == 0 ? Topic : Records);
@@ -315,6 +333,22 @@ internal sealed class OrdersRun
         }
     }
 
+    private void StrikeConsumer()
+    {
+        if (Random.Next(3) == 0)
+        {
+            _consumer.Line.Fail();
+            return;
+        }
+
+        if (Random.Next(2) == 0)
+        {
+            _consumer.ReadWithoutOrder();
+        }
+
+        _consumer.Start(untilEnd: Random.Next(3) == 0);
+    }
+
     /// <summary>B2: the orderers keep their disks, and all clients start again.</summary>
     private void Restore()
     {
@@ -332,6 +366,8 @@ internal sealed class OrdersRun
         {
             reader.Start(Random.Next(2) * reader.Position, untilEnd: false);
         }
+
+        _consumer.Start(untilEnd: false);
     }
 
     /// <summary>Retention deletes the old batches of all streams, or any prefix of some.</summary>
@@ -339,6 +375,14 @@ internal sealed class OrdersRun
     {
         HasLostRecords |= topic == Records;
         long beforeMs = NowMs - Random.Next(Random.Next(2) == 0 ? 300 : 10_000);
+        if (_keepsUntilDone)
+        {
+            // U3: the witnesses keep the consumer's messages, and the records since the oldest of them.
+            beforeMs = Topic.Streams.Where(stream => !Topic.IsPurged(stream))
+                .SelectMany(stream => stream.Batches.Skip((int)_consumer.Saved.PositionOf(stream.Header.Id).Next.Value).Take(1))
+                .Select(batch => batch.CertifiedMs).Append(beforeMs).Min();
+        }
+
         bool isOfAll = Random.Next(2) == 0;
         foreach (StoredStream stream in topic.Streams.Where(_ => isOfAll || Random.Next(3) == 0))
         {

@@ -1,92 +1,21 @@
 using Bft.Client;
-using Bft.Protocol.Model;
-using Bft.Protocol.Receiving;
 
 namespace Bft.Sim.Orders;
 
-/// <summary>Runs the real <see cref="OrderedReader"/>. It continues on the run's thread, whenever the run wakes it.</summary>
-internal sealed class SimulatedReader(OrdersRun run) : IOrderHost
+/// <summary>Runs the real <see cref="OrderedReader"/> from a position.</summary>
+internal sealed class SimulatedReader(OrdersRun run) : ReadingParty(run)
 {
-    private const int CallsPerStepMax = 200_000;
-
-    private readonly bool _hasTinyLimits = run.Random.Next(2) == 0;
-    private TaskCompletionSource? _sleep;
-    private Task? _reading;
-    private int _calls;
-
-    public Line Line { get; } = new(run);
-
     /// <summary>The position up to which the present reading has delivered or reported all.</summary>
     public long Position { get; private set; }
 
-    public bool HasEnded => _reading?.IsCompleted == true;
-
-    public long NowMs => run.NowMs;
-
-    public ulong ClosedUpTo => run.Topic.ClosedUpTo;
-
     /// <summary>Drops the present reading, as a crash would, and begins another.</summary>
-    public void Start(long? position, bool untilEnd)
-    {
-        _sleep = null;
-        _reading = ReadAsync(position, untilEnd);
-    }
-
-    public void Step()
-    {
-        _calls = 0;
-        TaskCompletionSource? sleep = _sleep;
-        _sleep = null;
-        sleep?.SetResult();
-        if (_reading?.Exception?.InnerException is { } error)
-        {
-            run.Ledger.Fail(error is OrderException ? "one-order" : "exception", $"A reader has failed: {error}");
-        }
-    }
-
-    public async Task<TopicEnd> GetHeadAsync(Topic topic)
-    {
-        do
-        {
-            await SleepAsync().ConfigureAwait(false);
-        }
-        while (Line.IsCut);
-
-        return TopicOf(topic).Head;
-    }
-
-    public async Task<Cursor> GetFloorsAsync(Cursor from)
-    {
-        Cursor floors = new(from.Topic);
-        Cursor head = (await GetHeadAsync(from.Topic).ConfigureAwait(false)).Positions;
-        foreach (StoredStream stream in run.Topic.Streams.Where(stream => head.Positions.ContainsKey(stream.Header.Id)))
-        {
-            floors.Set(stream.Header.Id, new CursorPosition(new Sequence((ulong)stream.Floor)));
-        }
-
-        return floors;
-    }
-
-    public async Task<IOrderFeed> OpenAsync(Cursor start, Cursor? end)
-    {
-        if (run.Random.Next(4) == 0)
-        {
-            await SleepAsync().ConfigureAwait(false);
-        }
-
-        return new Feed(this, new TopicFeed(run, TopicOf(start.Topic), Line, start.Copy()));
-    }
-
-    private OrderTopic TopicOf(Topic name) => name == run.Topic.Name ? run.Topic : run.Records;
-
-    private Task SleepAsync() => (_sleep = new TaskCompletionSource()).Task;
+    public void Start(long? position, bool untilEnd) => Begin(() => ReadAsync(position, untilEnd));
 
     private async Task ReadAsync(long? position, bool untilEnd)
     {
         Position = position ?? 0;
         long beganMs = NowMs;
-        CutReader cuts = _hasTinyLimits ? new(this, run.Chain) { RunsMax = 40, SearchSlack = 2 } : new(this, run.Chain);
-        OrderedReader reader = new(this, cuts, _hasTinyLimits ? run.Random.Next(1, 6) : 1000) { EndsAtHead = untilEnd };
+        OrderedReader reader = new(this, NewCutReader(), NewBufferBytes()) { EndsAtHead = untilEnd };
         await using (reader.ConfigureAwait(false))
         {
             await reader.OpenAsync(position).ConfigureAwait(false);
@@ -95,38 +24,16 @@ internal sealed class SimulatedReader(OrdersRun run) : IOrderHost
             {
                 if (placement is not null)
                 {
-                    run.Ledger.OnDelivered(Position++, item!.Slot, placement);
+                    Run.Ledger.OnDelivered(Position++, item!.Slot, placement);
                 }
                 else if (item?.Gap is { } gap)
                 {
-                    run.Ledger.OnSkipped(Position, (long)gap.First.Value, (long)gap.Floor.Value, beganMs);
+                    Run.Ledger.OnSkipped(Position, (long)gap.First.Value, (long)gap.Floor.Value, beganMs);
                     Position = (long)gap.Floor.Value;
                 }
             }
 
-            run.Ledger.OnReadToEnd(start, Position, reader.Head.Positions);
+            Run.Ledger.OnReadToEnd(start, Position, reader.Head.Positions);
         }
-    }
-
-    private sealed class Feed(SimulatedReader reader, TopicFeed feed) : IOrderFeed
-    {
-        public async ValueTask<FeedItem?> NextAsync(long timeoutMs)
-        {
-            if (++reader._calls > CallsPerStepMax)
-            {
-                throw new InvalidOperationException("The reader spins without waiting.");
-            }
-
-            long untilMs = reader.NowMs + timeoutMs;
-            FeedItem? item;
-            while ((item = feed.TryRead()) is null && reader.NowMs < untilMs)
-            {
-                await reader.SleepAsync().ConfigureAwait(false);
-            }
-
-            return item;
-        }
-
-        public ValueTask DisposeAsync() => default;
     }
 }

@@ -28,7 +28,7 @@ internal sealed record ModelRun(ModelViolation? Violation, (string Name, long Co
         run.Ledger.Violation,
         [("crashes", run.Crashes), ("openings", run.Ledger.Openings), ("cuts", run.Ledger.Cuts),
             ("replacements", run.Ledger.Replacements), ("restores", run.Restores),
-            ("deliveries", run.Ledger.Deliveries), ("skipped batches", run.Ledger.Skips)]);
+            ("deliveries", run.Ledger.Deliveries), ("skipped batches", run.Ledger.Skips), ("batches without a position", run.Ledger.Unplaced)]);
 
     private static ModelRun Of(GroupRun run) => new(
         run.Checkers.Violation,
