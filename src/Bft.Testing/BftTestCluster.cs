@@ -5,6 +5,7 @@ using Bft.Configuration;
 using Bft.Messaging;
 using Bft.Protocol;
 using Bft.Protocol.Membership;
+using Bft.Protocol.Model;
 using Bft.Storage;
 
 namespace Bft.Testing;
@@ -19,14 +20,20 @@ public sealed class BftTestCluster : IAsyncDisposable
     private readonly List<TestWitness> _witnesses = [];
     private readonly Stack<IAsyncDisposable> _opened = new();
     private readonly TestClusterOptions _options;
+    private readonly TestOrderers _orderers;
 
-    private BftTestCluster(TestClusterOptions options) => _options = options;
+    private BftTestCluster(TestClusterOptions options)
+    {
+        _options = options is { OrderedTopics.Count: > 0, Organisations.Count: 0 } ? options with { Organisations = ["default"] } : options;
+        _orderers = new TestOrderers(_root, ClusterFilePath);
+    }
 
     /// <summary>The path of cluster.yaml.</summary>
     public string ClusterFilePath => Path.Combine(_root, "cluster.yaml");
 
     /// <summary>Creates a cluster, and returns when all its witnesses acknowledge messages.</summary>
     /// <exception cref="ClusterFileException">A client's name or a line of the topics is invalid.</exception>
+    /// <exception cref="ArgumentException">No organisation owns one of the ordered topics.</exception>
     public static async Task<BftTestCluster> StartAsync(TestClusterOptions? options = null, CancellationToken cancellationToken = default)
     {
         if (!OperatingSystem.IsLinux())
@@ -40,6 +47,7 @@ public sealed class BftTestCluster : IAsyncDisposable
             cluster.CreateFiles();
             await Task.WhenAll(Enumerable.Range(0, Count).Select(index => cluster.StartWitnessAsync(index, cancellationToken))).ConfigureAwait(false);
             await Task.WhenAll(cluster._witnesses.Select(witness => witness.Acknowledging)).WaitAsync(cancellationToken).ConfigureAwait(false);
+            await cluster.OrderTopicsAsync(cancellationToken).ConfigureAwait(false);
             return cluster;
         }
         catch
@@ -74,9 +82,16 @@ public sealed class BftTestCluster : IAsyncDisposable
     public Task StartWitnessAsync(int witness, CancellationToken cancellationToken = default) =>
         _witnesses[witness].StartAsync(_options.Log).WaitAsync(cancellationToken);
 
+    /// <summary>Stops the orderers. Publishers go on, and the readers of ordered topics wait.</summary>
+    public Task StopOrderersAsync() => _orderers.StopAsync();
+
+    /// <summary>Starts the orderers again. They then give the waiting messages their positions.</summary>
+    public void StartOrderers() => _orderers.Start();
+
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
+        await _orderers.DisposeAsync().ConfigureAwait(false);
         while (_opened.TryPop(out IAsyncDisposable? opened))
         {
             try
@@ -106,6 +121,24 @@ public sealed class BftTestCluster : IAsyncDisposable
             _opened.Push(opened);
             return opened;
         }
+    }
+
+    private async Task OrderTopicsAsync(CancellationToken cancellationToken)
+    {
+        Ownership ownership = ClusterFile.Load(ClusterFilePath).Ownership;
+        foreach (IGrouping<string, Topic> owned in _options.OrderedTopics.Select(name => new Topic(name)).GroupBy(OwnerOf, StringComparer.Ordinal))
+        {
+            BftClient admin = BftClient.Connect(ClusterFilePath, KeyFileOf($"admin@{owned.Key}"));
+            await using (admin.ConfigureAwait(false))
+            {
+                await _orderers.AddAsync(admin, owned.Key, owned, cancellationToken).ConfigureAwait(false);
+            }
+        }
+
+        _orderers.Start();
+
+        string OwnerOf(Topic topic) => ownership.OwnerOf(topic.Name)?.Name
+            ?? throw new ArgumentException($"No organisation owns '{topic}'. Begin an ordered topic's name with one, as in acme/{topic}.", nameof(topic));
     }
 
     private void CreateFiles()

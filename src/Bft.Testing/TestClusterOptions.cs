@@ -14,6 +14,10 @@ public sealed record TestClusterOptions
     /// <summary>More entries for <c>topics</c> in cluster.yaml, one line each, such as <c>news: {publish: [alice], read: [bob]}</c>.</summary>
     public IReadOnlyList<string> Topics { get; init; } = [];
 
+    /// <summary>Topics that have one order for all readers. Every client may use them, and the cluster runs their orderers.</summary>
+    /// <value>The default is none. Without <see cref="Organisations"/>, the cluster gets one named <c>default</c> for them.</value>
+    public IReadOnlyList<string> OrderedTopics { get; init; } = [];
+
     /// <summary>
     /// Organisations for the directory, such as <c>acme</c>. Its admin is the client <c>admin@acme</c>, and it owns
     /// <c>acme/*</c>. A single organisation owns all topics.
