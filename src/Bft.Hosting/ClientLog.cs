@@ -19,6 +19,8 @@ internal static partial class ClientLog
             WitnessesNotAcknowledging quiet => (LogLevel.Warning, 5, $"The witnesses do not acknowledge messages in '{quiet.Topic}': {quiet.Reason}"),
             SlotsSkipped { IsWithheld: true } gap =>
                 (LogLevel.Information, 6, $"Batch {gap.First.Value} of stream {gap.Stream} has dead letters of a topic that this client may not read."),
+            SlotsSkipped { IsOfOrder: true } gap =>
+                (LogLevel.Warning, 6, $"The batches at the positions {gap.First} to {gap.Floor.Preceding} of an order, or their positions, are deleted."),
             SlotsSkipped { IsLost: true } gap =>
                 (LogLevel.Warning, 6, $"A restore from backups has lost batches {gap.First} to {gap.Floor.Preceding} of stream {gap.Stream}."),
             SlotsSkipped gap => (LogLevel.Warning, 6, $"Retention has deleted batches of stream {gap.Stream}. Reading skips from {gap.First.Value} to {gap.Floor.Value}."),
@@ -33,6 +35,9 @@ internal static partial class ClientLog
             TopicPurged purge => (LogLevel.Warning, 15, purge.Describe()),
             PositionBeyondEnd position => (LogLevel.Error, 16, position.Description),
             IncarnationOpened { IsAfterReset: true } opened => (LogLevel.Warning, 17, opened.Why),
+            OrderStalled stall => (LogLevel.Warning, 18, $"The order of '{stall.Topic}' is stalled, so its messages wait. {stall.Reason}"),
+            OrderResumed resumed => (LogLevel.Information, 19, $"The order of '{resumed.Topic}' goes on."),
+            PositionsLost lost => (LogLevel.Warning, 25, lost.Description),
             _ => (LogLevel.Debug, 10, notice.ToString()),
         };
         if (logger.IsEnabled(level))
@@ -65,6 +70,9 @@ internal static partial class ClientLog
 
     [LoggerMessage(24, LogLevel.Warning, "The consumer of {Topic} did not stop within the host's ShutdownTimeout. Its running jobs count as crashed.")]
     public static partial void NotStopped(this ILogger logger, string topic);
+
+    [LoggerMessage(26, LogLevel.Error, "The projection {Projection} of {Topic} failed. It goes on from its stored position.")]
+    public static partial void ProjectionFailed(this ILogger logger, Exception error, string projection, string topic);
 
     [LoggerMessage(21, LogLevel.Error, "Job {Job} was moved to the dead letters: {Reason}")]
     private static partial void LogDeadLetter(ILogger logger, MessagePosition job, string reason);

@@ -90,7 +90,25 @@ public static class HostingExtensions
         return AddConsumer(services, topic, handler, options, handlerType: null);
     }
 
+    /// <summary>Passes each message of an ordered topic to a projection exactly once, in the topic's order.</summary>
+    /// <remarks>
+    /// It waits out lost witnesses and a stalled order. If messages are gone that the projection has not applied, or its position
+    /// is of another order, the host stops and the process exits with 1.
+    /// </remarks>
+    /// <exception cref="ArgumentException">The topic's name or an option is invalid.</exception>
+    public static IServiceCollection AddBftProjection<[DynamicallyAccessedMembers(Constructors)] TProjection>(
+        this IServiceCollection services, string topic, ProjectionOptions? options = null)
+        where TProjection : class, IProjection
+    {
+        Protocol.Model.Topic name = new(topic);
+        options ??= new ProjectionOptions();
+        BftClient.ThrowIfIllegal(new SubscriptionOptions { Subjects = options.Subjects }.WhyIllegal(), nameof(options));
+        services.TryAddScoped<TProjection>();
+        return services.AddSingleton<IHostedService>(provider => new HostedProjection(provider, name, options, typeof(TProjection)));
+    }
+
     /// <summary>Adds a check that is healthy if all witnesses serve, degraded if a quorum does, and unhealthy otherwise.</summary>
+    /// <remarks>It is also unhealthy while the application waits for a stalled order, or one of its projections fails.</remarks>
     public static IHealthChecksBuilder AddBft(this IHealthChecksBuilder checks, string name = "bft") => checks.AddCheck<QuorumHealthCheck>(name);
 
     private static IServiceCollection AddConsumer(

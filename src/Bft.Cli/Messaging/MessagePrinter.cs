@@ -73,7 +73,7 @@ internal sealed class MessagePrinter(MessageFormat format, bool isDurable, Cance
             Stream: message.Position.Stream.ToString(),
             Sequence: message.Position.Sequence.Value,
             Position: message.Position.Index,
-            OrderPosition: null,
+            OrderPosition: message.OrderPosition?.ToString(),
             Redelivery: message.IsRedelivery,
             PossibleRepeat: null,
             Deliveries: (message as Job)?.DeliveryCount,

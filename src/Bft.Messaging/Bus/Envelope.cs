@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Unicode;
 using Bft.Protocol.Bodies;
+using Bft.Protocol.Ordering;
 
 namespace Bft.Messaging;
 
@@ -43,12 +44,13 @@ public sealed record Envelope
     private const string PartHeader = "bft-part";
     private const string RoundHeader = "bft-round";
     private const string ReplyKeyHeader = "bft-reply-key";
+    private const string CopyOfHeader = "bft-copy-of";
     private const string Yes = "1";
 
     private static readonly string[] Reserved =
     [
         TypeHeader, IdHeader, InReplyToHeader, TimeHeader, ExpiresHeader, AckHeader, FailedHeader, DeleteHeader, SealHeader,
-        TransferHeader, PartHeader, RoundHeader, ReplyKeyHeader, DueHeader,
+        TransferHeader, PartHeader, RoundHeader, ReplyKeyHeader, DueHeader, CopyOfHeader,
     ];
 
     private static readonly string[] TypeNames = ["data", "request", "response", "control"];
@@ -100,6 +102,9 @@ public sealed record Envelope
 
     /// <summary>Marks the <c>begin</c> or <c>end</c> of a round in which a writer publishes all its live keys again.</summary>
     internal string? Round { get; init; }
+
+    /// <summary>For a value that such a round repeats in an ordered topic, the position at which it was first written.</summary>
+    internal OrderPosition? CopyOf { get; init; }
 
     /// <summary>A further X25519 key for the answer to an encrypted request, as 64 hexadecimal digits.</summary>
     internal string? ReplyKey { get; init; }
@@ -158,6 +163,7 @@ public sealed record Envelope
         Add(TransferHeader, Transfer);
         Add(PartHeader, Part?.ToString(CultureInfo.InvariantCulture));
         Add(RoundHeader, Round);
+        Add(CopyOfHeader, CopyOf?.ToString());
         Add(ReplyKeyHeader, ReplyKey);
         headers.AddRange(message.Headers ?? []);
         return message with { Headers = headers };
@@ -208,6 +214,7 @@ public sealed record Envelope
         TransferHeader when IdOf(value) is { } id => this with { Transfer = id },
         PartHeader when int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out int part) => this with { Part = part },
         RoundHeader when IdOf(value) is { } mark => this with { Round = mark },
+        CopyOfHeader when OrderPosition.TryParse(IdOf(value), out OrderPosition position) => this with { CopyOf = position },
         ReplyKeyHeader when IdOf(value) is { Length: 2 * Hpke.KeyBytes } key && key.All(char.IsAsciiHexDigit) => this with { ReplyKey = key },
         _ => null,
     };

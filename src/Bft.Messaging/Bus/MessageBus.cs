@@ -140,7 +140,7 @@ public sealed class MessageBus : IAsyncDisposable
         return PublishAsync(topic, Values.Write(this, value), options, cancellationToken);
     }
 
-    /// <summary>Reads a topic until the loop ends or the token is cancelled. Expired messages are skipped.</summary>
+    /// <summary>Reads a topic until the loop ends or the token is cancelled. An ordered topic is read in its order.</summary>
     /// <remarks>A faulty message comes with its <see cref="ReceivedMessage.Error"/>, and does not end the loop.</remarks>
     /// <exception cref="ArgumentException">The topic or an option is invalid.</exception>
     /// <exception cref="SubscriptionException">The key may not read the topic, or the cursor is in use.</exception>

@@ -23,6 +23,9 @@ public enum MessageErrorKind
 
     /// <summary>The message is an answer that reports a failure, so it has no value. The description has the reason.</summary>
     RequestFailed,
+
+    /// <summary>The message has expired by this machine's clock. Only an ordered topic delivers it, and its content is whole.</summary>
+    Expired,
 }
 
 /// <summary>Why one message cannot be used. The messages before and after it are not affected.</summary>

@@ -4,6 +4,7 @@ using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Cursor = Bft.Protocol.Receiving.Cursor;
 
 namespace Bft.Messaging;
@@ -36,6 +37,7 @@ public sealed class LastValueTable : IAsyncDisposable
     private long _version;
     private ulong? _purgedUpTo;
     private bool _isFull;
+    private bool _isOrdered;
 
     private LastValueTable(long bytesPerPublisherMax, OrganisationShares shares, TimeProvider time)
     {
@@ -69,8 +71,7 @@ public sealed class LastValueTable : IAsyncDisposable
             lock (_gate)
             {
                 long nowMs = Advance();
-                return [.. _byVersion.Values.OrderBy(entry => entry.Write.RankAt(nowMs))
-                    .Select(entry => entry.Value.Message).Where(message => !message.Envelope.IsDelete)];
+                return [.. _byVersion.Values.Where(IsPresent).OrderBy(entry => RankOf(entry, nowMs)).Select(entry => entry.Value.Message)];
             }
         }
     }
@@ -90,8 +91,11 @@ public sealed class LastValueTable : IAsyncDisposable
     /// </summary>
     private Func<PublicKey, string?> NameOf { get; init; } = _ => null;
 
-    /// <summary>Returns the value of a key, or null. Of several publishers, the one that claims the latest time wins.</summary>
-    /// <remarks>A time that is more than a minute ahead of this reader's clock does not count yet.</remarks>
+    /// <summary>Returns the value of a key, or null. In an ordered topic, the last write in the order wins.</summary>
+    /// <remarks>
+    /// In another topic, the publisher that claims the latest time wins. A time that is more than a minute ahead of this reader's
+    /// clock does not count yet.
+    /// </remarks>
     public ReceivedMessage? Get(string key)
     {
         string name = Convert.ToBase64String(Encoding.UTF8.GetBytes(key));
@@ -99,8 +103,7 @@ public sealed class LastValueTable : IAsyncDisposable
         {
             long nowMs = Advance();
             return _writers.Values.Select(writer => writer.Entries[name])
-                .Where(entry => entry is { Value.Message.Envelope.IsDelete: false })
-                .MaxBy(entry => entry!.Write.RankAt(nowMs))?.Value.Message;
+                .Where(entry => entry is not null && IsPresent(entry)).MaxBy(entry => RankOf(entry!, nowMs))?.Value.Message;
         }
     }
 
@@ -110,9 +113,7 @@ public sealed class LastValueTable : IAsyncDisposable
         lock (_gate)
         {
             Advance();
-            return WriterOf(publisher)?.Entries[Convert.ToBase64String(key)]?.Value.Message is { Envelope.IsDelete: false } value
-                ? value
-                : null;
+            return WriterOf(publisher)?.Entries[Convert.ToBase64String(key)] is { } entry && IsPresent(entry) ? entry.Value.Message : null;
         }
     }
 
@@ -182,7 +183,8 @@ public sealed class LastValueTable : IAsyncDisposable
         {
             Writer? writer = WriterOf(publisher);
             return [.. _byVersion.Values.Where(entry => WriterOf(entry.Write.Publisher) == writer)
-                .Select(entry => new Written<ReceivedMessage>(entry.Write, entry.Value.Message, entry.Bytes))];
+                .Select(entry => new Written<ReceivedMessage>(
+                    entry.Write, IsPresent(entry) ? entry.Value.Message : entry.Value.Message.AsDeletion(), entry.Bytes))];
         }
     }
 
@@ -252,10 +254,36 @@ public sealed class LastValueTable : IAsyncDisposable
         }
     }
 
+    /// <summary>Returns where a value stands in the order. A round's copy keeps the place of its original.</summary>
+    internal static OrderPosition? PlaceOf(ReceivedMessage message) =>
+        message.Envelope.CopyOf < message.OrderPosition ? message.Envelope.CopyOf : message.OrderPosition;
+
+    private (OrderPosition?, (long, long, Incarnation, PublicKey, Sequence, int)) RankOf(Written<Entry> entry, long nowMs) =>
+        (_isOrdered ? PlaceOf(entry.Value.Message) : null, entry.Write.RankAt(nowMs));
+
+    /// <summary>In an ordered topic, a deletion also ends the earlier values of other publishers.</summary>
+    private bool IsPresent(Written<Entry> entry)
+    {
+        ReceivedMessage message = entry.Value.Message;
+        if (message.Envelope.IsDelete || !_isOrdered)
+        {
+            return !message.Envelope.IsDelete;
+        }
+
+        string key = Convert.ToBase64String(message.Key.Span);
+        return !_writers.Values.Any(writer =>
+            writer.Entries[key]?.Value.Message is { Envelope.IsDelete: true } deletion && Nullable.Compare(PlaceOf(deletion), PlaceOf(message)) > 0);
+    }
+
     private ReceivedMessage[] NewerThan(long version) => _version - version < _byVersion.Count
         ? [.. Enumerable.Range(1, (int)(_version - version))
-            .Select(step => _byVersion.GetValueOrDefault(version + step)?.Value.Message).OfType<ReceivedMessage>()]
-        : [.. _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value.Value.Message)];
+            .Select(step => _byVersion.GetValueOrDefault(version + step)?.Value.Message).OfType<ReceivedMessage>().Where(IsChange)]
+        : [.. _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value.Value.Message).Where(IsChange)];
+
+    /// <summary>A watcher applies changes as they come, so it must not get a round's copy of a value that was replaced.</summary>
+    private bool IsChange(ReceivedMessage message) => !_isOrdered || message.Envelope.CopyOf is null
+        || !_writers.Values.Any(writer =>
+            writer.Entries[Convert.ToBase64String(message.Key.Span)]?.Value.Message is { } other && PlaceOf(other) > PlaceOf(message));
 
     private async Task RunAsync(MessageBus bus, Topic topic, SubjectFilter? filter, Cursor head)
     {
@@ -314,9 +342,10 @@ public sealed class LastValueTable : IAsyncDisposable
 
     private void OnBatch(MessageBus bus, DeliveredBatch batch, SubjectFilter? filter)
     {
-        if (StreamLink.Of(batch) is { } link)
+        lock (_gate)
         {
-            lock (_gate)
+            _isOrdered = batch.OrderPosition is not null || (_isOrdered && bus.Client.Cluster.OrderOf(batch.Header.Topic) is not null);
+            if (StreamLink.Of(batch) is { } link)
             {
                 _links.Add(link);
             }
@@ -428,7 +457,14 @@ public sealed class LastValueTable : IAsyncDisposable
             }
 
             long nowMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
-            if (entries.Add(Convert.ToBase64String(message.Key.Span), new(write, new Entry(message), bytes), nowMs))
+            string key = Convert.ToBase64String(message.Key.Span);
+            Written<Entry> written = new(write, new Entry(message), bytes);
+            if (entries[key]?.Value.Message is { } present && PlaceOf(present) > PlaceOf(message))
+            {
+                return null;
+            }
+
+            if (message.OrderPosition is null ? entries.Add(key, written, nowMs) : entries.Replace(key, written))
             {
                 return null;
             }

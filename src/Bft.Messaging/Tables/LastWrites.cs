@@ -51,6 +51,9 @@ internal sealed class LastWrites<T>(StreamLinks links, long bytesMax)
             || Set(key, [written, .. before.Where(other => !links.Follows(written.Write, other.Write))], nowMs);
     }
 
+    /// <summary>Takes a write that the topic's order puts after all of its key. It returns what <see cref="Add"/> does.</summary>
+    public bool Replace(string key, Written<T> written) => Set(key, [written], 0);
+
     public void Remove(string key) => Set(key, [], 0);
 
     /// <summary>Removes the writes of purged streams, and returns the last value of each key that is gone thereby.</summary>

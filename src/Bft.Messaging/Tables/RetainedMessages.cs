@@ -97,7 +97,7 @@ public sealed class RetainedMessages<T>
     }
 
     /// <summary>Takes the copy of a delivery. Returns false if it has no room, in which case its name has no message.</summary>
-    public bool Add(in Delivery delivery, T message) => Add(Write.Of(delivery, message.Envelope), message);
+    public bool Add(in Delivery delivery, T message) => Add(Write.Of(delivery, message.Envelope), message, delivery.OrderPosition is not null);
 
     /// <summary>Removes the messages that a purge has deleted. Pass its <see cref="TopicPurged.Counter"/>.</summary>
     public void Purge(ulong counter)
@@ -169,7 +169,7 @@ public sealed class RetainedMessages<T>
 
     private long TimeAfter(string name) => 1 + (_last[name]?.Write.TimeAt(NowMs) ?? 0);
 
-    private bool Add(Write write, T message)
+    private bool Add(Write write, T message, bool isOrdered = false)
     {
         if (message.Name is not { } name)
         {
@@ -192,7 +192,8 @@ public sealed class RetainedMessages<T>
 
         // A message without a time replaces the present one, or the age of its stream would keep it out for good.
         _publishers.Add(write.Publisher);
-        return _last.Add(name, new(write with { TimeMs = write.TimeMs ?? TimeAfter(name) }, message, message.Bytes), NowMs) || IsEmpty(message);
+        Written<T> written = new(write with { TimeMs = write.TimeMs ?? TimeAfter(name) }, message, message.Bytes);
+        return (isOrdered ? _last.Replace(name, written) : _last.Add(name, written, NowMs)) || IsEmpty(message);
     }
 
     private void OnChanged(Written<T>? before, Written<T>? now)

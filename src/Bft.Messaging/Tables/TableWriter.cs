@@ -31,6 +31,8 @@ internal sealed class TableWriter : IAsyncDisposable
         }
     }
 
+    private bool IsOrdered => _bus.Client.Cluster.OrderOf(_topic) is not null;
+
     /// <exception cref="BftException">Publishing the entries again has failed, so they would expire.</exception>
     public async Task<PublishedMessage> WriteAsync(Envelope envelope, Message message, CancellationToken cancellationToken)
     {
@@ -137,7 +139,11 @@ internal sealed class TableWriter : IAsyncDisposable
         await MarkAsync(RoundBegin).ConfigureAwait(false);
         await _bus.Client.LearnAsync(_ending.Token).ConfigureAwait(false);
         ThrowIfBlind();
-        await (_bus.Client.Cluster.MayRead(_topic, _bus.Client.Identity) ? TakeOverAsync() : Task.CompletedTask).ConfigureAwait(false);
+        bool mayRead = _bus.Client.Cluster.MayRead(_topic, _bus.Client.Identity);
+        await (mayRead ? TakeOverAsync() : Task.CompletedTask).ConfigureAwait(false);
+
+        // In an ordered topic, only the table knows a value's position. A value that it has not shown was written in this round.
+        bool needsPosition = mayRead && IsOrdered;
         string[] keys;
         lock (_gate)
         {
@@ -153,8 +159,9 @@ internal sealed class TableWriter : IAsyncDisposable
         foreach (string[] some in keys.Chunk(AtOnce))
         {
             await Task.WhenAll(some.Select(key => InTurn(key, row =>
-                row.Value is { } value && !IsPurged(row) ? _bus.Publishers.SendAsync(_topic, value,
-                    _ending.Token) : Task.CompletedTask))).ConfigureAwait(false);
+                row.Value is { } value && !IsPurged(row) && !(needsPosition && row.Position is not null)
+                    ? _bus.Publishers.SendAsync(_topic, value, _ending.Token)
+                    : Task.CompletedTask))).ConfigureAwait(false);
         }
 
         await MarkAsync(RoundEnd).ConfigureAwait(false);
@@ -167,7 +174,7 @@ internal sealed class TableWriter : IAsyncDisposable
         LastValueTable table;
         try
         {
-            table = await _bus.OpenTableAsync(_topic.Name, _ending.Token).ConfigureAwait(false);
+            table = await (IsOrdered ? _bus.Client.UntilAnsweredAsync(OpenAsync, _ending.Token) : OpenAsync(_ending.Token)).ConfigureAwait(false);
         }
         catch (BftException error) when (_hasTakenOver && error is TooFewAnswersException or EndNotReachedException)
         {
@@ -183,7 +190,11 @@ internal sealed class TableWriter : IAsyncDisposable
             {
                 // A copy keeps the time that counted for the original, or it would count as new as this stream.
                 Envelope envelope = last.Value.Envelope;
-                envelope = envelope with { Time = envelope.Time ?? DateTimeOffset.FromUnixTimeMilliseconds(last.Write.StartMs) };
+                envelope = envelope with
+                {
+                    Time = envelope.Time ?? DateTimeOffset.FromUnixTimeMilliseconds(last.Write.StartMs),
+                    CopyOf = IsOrdered ? LastValueTable.PlaceOf(last.Value) ?? default : null,
+                };
                 if (envelope.IsDelete && row.Value is not null)
                 {
                     // The last copy may be younger than the deletion, and would count again when that expires.
@@ -196,6 +207,8 @@ internal sealed class TableWriter : IAsyncDisposable
             }
         }))).ConfigureAwait(false);
     }
+
+    private Task<LastValueTable> OpenAsync(CancellationToken cancellationToken) => _bus.OpenTableAsync(_topic.Name, cancellationToken);
 
     private Task MarkAsync(string mark) =>
         _bus.Publishers.SendAsync(_topic, new Envelope { Type = MessageType.Control, Round = mark }.Wrap(default), _ending.Token);

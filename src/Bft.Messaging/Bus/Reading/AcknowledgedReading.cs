@@ -20,6 +20,9 @@ internal static class AcknowledgedReading
                 Tail = options.Tail,
                 Since = options.Since,
                 UntilEnd = options.UntilEnd,
+                Ordered = options.Ordered,
+                IgnoreOrder = options.IgnoreOrder,
+                StartAtPosition = options.StartAtPosition,
                 CursorName = options.CursorName,
                 Subjects = options.Subjects,
                 AllowGaps = options.AllowGaps,
@@ -33,7 +36,8 @@ internal static class AcknowledgedReading
         SemaphoreSlim room = new(options.MaxAckPending);
 #pragma warning restore CA2000
         Predicate<ReceivedMessage> isDelivered = message =>
-            message.Envelope.Round is null && (options.IncludeExpired || !bus.SkipsAsExpired(message)) && isWanted?.Invoke(message) != false;
+            message.Envelope.Round is null && (options.IncludeExpired || KeepsItsPlace(message) || !bus.SkipsAsExpired(message))
+            && isWanted?.Invoke(message) != false;
 
         // A responder takes only requests, and answers one that does not open with a failure.
         string? owner = bus.Client.Cluster.NameOf(bus.Client.Identity);
@@ -75,6 +79,11 @@ internal static class AcknowledgedReading
                 await reader.RequireKeyAsync(delivery, error, cancellationToken).ConfigureAwait(false);
             }
 
+            if (!options.IncludeExpired && KeepsItsPlace(message) && message.Envelope.Expires <= bus.Now)
+            {
+                message.Error ??= new MessageError(MessageErrorKind.Expired, "The message has expired by this machine's clock.");
+            }
+
             message.Ack = () => AckAsync(pending, message, commits: true);
             yield return message;
             if (options.CursorName is null)
@@ -82,6 +91,9 @@ internal static class AcknowledgedReading
                 await message.Ack().ConfigureAwait(false);
             }
         }
+
+        // All readers of an order must get the same list, whatever their clocks say.
+        bool KeepsItsPlace(ReceivedMessage message) => message.OrderPosition is not null && isWanted is null;
 
         void OnSkipped(SlotsSkipped gap)
         {

@@ -11,10 +11,14 @@ namespace Bft.Messaging;
 /// </remarks>
 public sealed class MessageReader : IAsyncDisposable
 {
+    /// <summary>A reader that begins at a position looks back for the parts of at most so many large messages of a stream.</summary>
+    private const int LookBacksMax = 64;
+
     private readonly MessageBus _bus;
     private readonly MessageDecoder _decoder;
     private readonly DuplicateFilter? _duplicates;
     private readonly List<ReceivedMessage> _largeAndDone = []; // bound: the spool's messages
+    private readonly Dictionary<StreamId, int>? _lookBacks; // bound: the topic's streams
     private readonly bool _stopsWithoutKey;
     private Delivery? _uncommitted;
 
@@ -24,7 +28,8 @@ public sealed class MessageReader : IAsyncDisposable
         string? FolderOf(string kind) => options.CursorName is null ? null : bus.FolderFor(kind, subscription.Topic, name);
         _bus = bus;
         Subscription = subscription;
-        _stopsWithoutKey = options is { CursorName: not null, AllowGaps: false };
+        _stopsWithoutKey = !options.AllowGaps && (options.CursorName is not null || options.StartAtPosition is not null);
+        _lookBacks = options.StartAtPosition is null ? null : [];
         _decoder = new MessageDecoder(bus, FolderOf("spool"));
         _duplicates = duplicateWindow == 0 ? null : new DuplicateFilter(bus, subscription.Topic, duplicateWindow, FolderOf("seen"));
         if (bus.Client.LastPurgeOf(subscription.Topic) is { } purge)
@@ -70,17 +75,23 @@ public sealed class MessageReader : IAsyncDisposable
         }
     }
 
-    /// <summary>Reads the parts of a large message again, if it comes a second time and some are missing.</summary>
+    /// <summary>Reads the parts of a large message again, if some are missing and it comes a second time or lies across the start.</summary>
     /// <remarks>
     /// Call it before <see cref="TryDecode"/>. A cursor moves past the parts for which it had no room, so a reader with a higher
     /// <see cref="BusOptions.SpoolBytesPerSenderMax"/> gets them only in this way. For any other delivery, it returns at once.
     /// </remarks>
     public Task FetchMissingPartsAsync(in Delivery delivery, CancellationToken cancellationToken = default)
     {
-        // A first delivery starts no search, because a sender could otherwise have its stream read again for each message.
-        bool isIncomplete = delivery.IsRedelivery && !Envelope.TransferIn(delivery.Message).IsEmpty
-            && _decoder.Decode(delivery, out _) is { Error.Kind: MessageErrorKind.IncompleteParts };
-        return isIncomplete ? FetchPartsAsync(delivery.MessagePosition, cancellationToken) : Task.CompletedTask;
+        // Not every delivery starts a search, because a sender could otherwise have its stream read again for each message.
+        if (!(delivery.IsRedelivery || _lookBacks?.GetValueOrDefault(delivery.Stream) < LookBacksMax)
+            || Envelope.TransferIn(delivery.Message).IsEmpty || Envelope.Read(delivery.Message, out Envelope envelope) is not null
+            || envelope.Part is not null || _decoder.Decode(delivery, out _) is not { Error.Kind: MessageErrorKind.IncompleteParts })
+        {
+            return Task.CompletedTask;
+        }
+
+        _lookBacks?[delivery.Stream] = _lookBacks.GetValueOrDefault(delivery.Stream) + 1;
+        return FetchPartsAsync(delivery.MessagePosition, cancellationToken);
     }
 
     /// <summary>Takes the next delivery. Returns false for a duplicate, and for a part of a large message.</summary>

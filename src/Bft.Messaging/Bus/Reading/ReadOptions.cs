@@ -1,4 +1,5 @@
 using Bft.Client;
+using Bft.Protocol.Ordering;
 
 namespace Bft.Messaging;
 
@@ -20,6 +21,15 @@ public sealed record ReadOptions
     /// <inheritdoc cref="SubscriptionOptions.UntilEnd"/>
     public bool UntilEnd { get; init; }
 
+    /// <inheritdoc cref="SubscriptionOptions.Ordered"/>
+    public bool Ordered { get; init; }
+
+    /// <inheritdoc cref="SubscriptionOptions.IgnoreOrder"/>
+    public bool IgnoreOrder { get; init; }
+
+    /// <inheritdoc cref="SubscriptionOptions.StartAtPosition"/>
+    public OrderPosition? StartAtPosition { get; init; }
+
     /// <summary>The name of a durable cursor. The next run resumes at the first message that was not acknowledged.</summary>
     /// <value>The default is null, which remembers nothing.</value>
     public string? CursorName { get; init; }
@@ -36,7 +46,8 @@ public sealed record ReadOptions
     /// <value>From 0 to 10,000,000. The default is 0, which drops nothing.</value>
     public int DuplicateWindow { get; init; }
 
-    /// <summary>Whether to deliver messages that have expired.</summary>
+    /// <summary>Whether to deliver messages that have expired like any other.</summary>
+    /// <value>The default is false, which skips them. In an ordered topic they come in their place, with an error.</value>
     public bool IncludeExpired { get; init; }
 
     /// <inheritdoc cref="SubscriptionOptions.AllowGaps"/>

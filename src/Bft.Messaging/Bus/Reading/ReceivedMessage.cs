@@ -4,6 +4,7 @@ using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 
 namespace Bft.Messaging;
 
@@ -26,6 +27,7 @@ public class ReceivedMessage
         (Envelope, Error, IsRedelivery) = (envelope, error, delivery.IsRedelivery || delivery.IsPossibleRepeat);
         PublishedHash = envelope.IsAckRequested ? Sha256.Hash(delivery.Message.Payload.Span) : default;
         Counter = delivery.Incarnation.Counter;
+        OrderPosition = delivery.OrderPosition;
     }
 
     private protected ReceivedMessage(ReceivedMessage other, MessageError? error)
@@ -34,6 +36,7 @@ public class ReceivedMessage
         (Topic, Sender, Position, Envelope) = (other.Topic, other.Sender, other.Position, other.Envelope);
         (IsRedelivery, IsIdReused, Large, Manifest) = (other.IsRedelivery, other.IsIdReused, other.Large, other.Manifest);
         Counter = other.Counter;
+        OrderPosition = other.OrderPosition;
     }
 
     /// <summary>The topic that the sender signed.</summary>
@@ -47,6 +50,9 @@ public class ReceivedMessage
 
     /// <summary>Where the message is in its stream.</summary>
     public MessagePosition Position { get; }
+
+    /// <inheritdoc cref="Delivery.OrderPosition"/>
+    public OrderPosition? OrderPosition { get; }
 
     /// <summary>The type, id, time and expiry that the sender gave.</summary>
     public Envelope Envelope { get; private init; }
@@ -67,7 +73,7 @@ public class ReceivedMessage
     public bool IsLarge => Envelope.Transfer is not null;
 
     /// <summary>Why the message cannot be used, or null. Acknowledge such a message too, so that it does not come again.</summary>
-    public MessageError? Error { get; }
+    public MessageError? Error { get; internal set; }
 
     /// <inheritdoc cref="Message.Payload"/>
     public ReadOnlyMemory<byte> Payload => Content.Payload;
@@ -113,7 +119,7 @@ public class ReceivedMessage
     /// <remarks>A large message can be read until it is acknowledged, or without a cursor until the loop moves on.</remarks>
     /// <exception cref="InvalidOperationException">The message has an error.</exception>
     public Stream OpenRead() =>
-        Error is not null ? throw new InvalidOperationException($"The message {Position} has no content. {Error.Description}")
+        Error is { Kind: not MessageErrorKind.Expired } ? throw new InvalidOperationException($"The message {Position} has no content. {Error.Description}")
         : Manifest is null ? new MemoryStream(Payload.ToArray(), writable: false)
         : Large!.OpenRead(Manifest);
 

@@ -1,0 +1,206 @@
+using System.Collections.Concurrent;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Hosting;
+using Bft.Protocol.Bodies;
+using Bft.Protocol.Ordering;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+
+namespace Bft.Messaging.Tests;
+
+/// <summary>The bus, tables and projections on an ordered topic.</summary>
+public sealed class OrderedTopicTests : ClusterTest
+{
+    private const string Ships = "ships";
+
+    private readonly Store _store = new();
+
+    protected override TestClusterOptions Options => new() { OrderedTopics = [Ships] };
+
+    private MessageBus Alice => field ??= Cluster.CreateBus("alice");
+
+    private MessageBus Bob => field ??= Cluster.CreateBus("bob");
+
+    private MessageBus Carol => field ??= Cluster.CreateBus("carol");
+
+    public override ValueTask DisposeAsync()
+    {
+        Environment.ExitCode = 0;
+        return base.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task The_bus_gives_each_reader_the_same_list_whatever_has_expired_or_is_unreadable()
+    {
+        await Bob.Encryption.PublishKeyAsync(rotate: false, Limit);
+        await PlaceAsync(() => Alice.PublishAsync(Ships, Text("first"), new() { MsgId = "1" }, Limit));
+        await PlaceAsync(() => Bob.PublishAsync(Ships, Text("late"), new() { TimeToLive = TimeSpan.FromTicks(1) }, Limit));
+        await PlaceAsync(() => Alice.PublishAsync(Ships, Text("first"), new() { MsgId = "1" }, Limit));
+        await PlaceAsync(() => Alice.PublishAsync(Ships, Text("secret"), new() { EncryptTo = ["bob"] }, Limit));
+        await PlaceAsync(() => Bob.PublishAsync(Ships, Text("last"), null, Limit));
+
+        List<ReceivedMessage> all = await Carol.ReadAsync(Ships, new() { UntilEnd = true, DuplicateWindow = 10 }, Limit).ToListAsync(Limit);
+
+        Assert.Equal(
+            [(0, null), (1, MessageErrorKind.Expired), (3, MessageErrorKind.NotARecipient), (4, null)],
+            all.Select(message => ((int)message.OrderPosition!.Value.Batch, message.Error?.Kind)));
+        Assert.Equal("late", all[1].GetText());
+    }
+
+    [Fact]
+    public async Task In_a_table_the_last_write_in_the_order_wins_whatever_the_clocks_say()
+    {
+        await using LastValueTable live = await Carol.OpenTableAsync(Ships, Limit);
+        await PlaceAsync(() => WriteAsync(Alice, "eta", "ahead", TimeSpan.FromSeconds(50)));
+        await PlaceAsync(() => WriteAsync(Bob, "eta", "last", TimeSpan.FromHours(-1)));
+        await PlaceAsync(() => Alice.PutAsync(Ships, "berth", Text("7"), Limit));
+        await PlaceAsync(() => Bob.DeleteAsync(Ships, "berth", Limit));
+
+        await using LastValueTable fresh = await Carol.OpenTableAsync(Ships, Limit);
+        await UntilAsync(() => live.Get("eta")?.GetText() == "last" && live.Entries.Count == 2 && live.Get("berth") is null);
+        Assert.Equal("last", fresh.Get("eta")?.GetText());
+        Assert.Null(fresh.Get("berth"));
+        Assert.Equal(["ahead", "last"], fresh.Entries.Select(entry => entry.GetText()));
+
+        Task<PublishedMessage> WriteAsync(MessageBus bus, string key, string value, TimeSpan skew) =>
+            bus.Publishers.PublishAsync(new(Ships), new Envelope { Time = DateTimeOffset.UtcNow + skew }.Wrap(Text(value, key)), Limit);
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task A_value_that_is_published_again_before_it_expires_keeps_its_place_in_the_order()
+    {
+        await Cluster.Connect("admin@default").Directory.ChangeAsync(
+            edit => edit.SetTopic(new DirectoryTopic(Ships, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(8) }), Limit);
+        await PlaceAsync(() => Alice.PutAsync(Ships, "eta", Text("old"), Limit));
+        await PlaceAsync(() => Bob.PutAsync(Ships, "eta", Text("new"), Limit));
+        await using LastValueTable live = await Carol.OpenTableAsync(Ships, Limit);
+
+        for (int copies = 0; copies < 2; copies++)
+        {
+            await Carol.ReadAsync(Ships, new() { From = StartFrom.Latest }, Limit).FirstAsync(message => message.GetText() == "old", Limit);
+            await using LastValueTable fresh = await Carol.OpenTableAsync(Ships, Limit);
+            Assert.Equal(("new", "new"), (live.Get("eta")?.GetText(), fresh.Get("eta")?.GetText()));
+        }
+    }
+
+    [Fact]
+    public async Task A_projection_applies_each_message_once_across_failures_and_restarts()
+    {
+        await PlaceAsync(() => Alice.PublishAsync(Ships, Text("one"), null, Limit));
+        await PlaceAsync(() => Bob.PublishAsync(Ships, Text("two"), null, Limit));
+        _store.FailsAfter = "one";
+        await RunUntilAsync(2);
+
+        // The first part of this message comes before the position at which the projection stops.
+        System.IO.Pipelines.Pipe content = new(new(pauseWriterThreshold: 0));
+        Task<PublishedMessage> large = Alice.PublishLargeAsync(Ships, content.Reader.AsStream(), null, null, Limit);
+        await content.Writer.WriteAsync(new byte[3 << 20], Limit);
+        while ((await Bob.Client.Orders.GetStatusAsync(Ships, Limit)).OrderedBatches == 2)
+        {
+            await Task.Delay(20, Limit);
+        }
+
+        await PlaceAsync(() => Bob.PublishAsync(Ships, Text("three"), null, Limit));
+        await RunUntilAsync(3);
+        await content.Writer.CompleteAsync();
+        await large;
+        await RunUntilAsync(4);
+
+        Assert.Equal(["one", "two", "three", $"{3 << 20} bytes"], _store.Applied);
+        Assert.Equal(0, Environment.ExitCode);
+    }
+
+    [Fact]
+    public async Task A_projection_with_the_position_of_another_order_stops_the_host()
+    {
+        await PlaceAsync(() => Alice.PublishAsync(Ships, Text("one"), null, Limit));
+        _store.Position = "0123456789abcdef/0:0";
+        using IHost host = Build();
+        await host.StartAsync(Limit);
+
+        Task running = host.Services.GetServices<IHostedService>().OfType<HostedProjection>().Single().ExecuteTask!;
+        Assert.Contains("none of this topic's present order", (await Assert.ThrowsAsync<OrderException>(() => running)).Message, StringComparison.Ordinal);
+        Assert.Empty(_store.Applied);
+        Assert.Equal(1, Environment.ExitCode);
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task The_health_check_fails_while_the_order_is_stalled()
+    {
+        using IHost host = Build();
+        await host.StartAsync(Limit);
+        HealthCheckService health = host.Services.GetRequiredService<HealthCheckService>();
+        await Cluster.StopOrderersAsync();
+        await Alice.PublishAsync(Ships, Text("one"), null, Limit);
+
+        HealthReportEntry check;
+        while ((check = (await health.CheckHealthAsync(Limit)).Entries["bft"]).Status != HealthStatus.Unhealthy)
+        {
+            await Task.Delay(200, Limit);
+        }
+
+        Assert.Contains("The order of 'ships' is stalled.", check.Description, StringComparison.Ordinal);
+        Cluster.StartOrderers();
+        await UntilAsync(() => _store.Applied.Count == 1);
+        Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync(Limit)).Status);
+        await host.StopAsync(Limit);
+    }
+
+    private async Task<OrderPosition> PlaceAsync(Func<Task<PublishedMessage>> publish)
+    {
+        await using OrderWatch order = await Carol.Client.Orders.WatchAsync(Ships, Limit);
+        return await order.WaitAsync(await publish(), Limit);
+    }
+
+    private async Task UntilAsync(Func<bool> isMet)
+    {
+        while (!isMet())
+        {
+            await Task.Delay(10, Limit);
+        }
+    }
+
+    private async Task RunUntilAsync(int applied)
+    {
+        using IHost host = Build();
+        await host.StartAsync(Limit);
+        await UntilAsync(() => _store.Applied.Count >= applied);
+        await host.StopAsync(Limit);
+    }
+
+    private IHost Build()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.AddBft(options => (options.ClusterFile, options.KeyFile) = (Cluster.ClusterFilePath, Cluster.KeyFileOf("carol")))
+            .AddSingleton(_store).AddBftProjection<Ledger>(Ships).AddHealthChecks().AddBft();
+        return builder.Build();
+    }
+
+    private sealed class Store
+    {
+        public ConcurrentQueue<string> Applied { get; } = new();
+
+        public string? Position { get; set; }
+
+        /// <summary>The commit of this message succeeds, and its caller sees a failure.</summary>
+        public string? FailsAfter { get; set; }
+    }
+
+    private sealed class Ledger(Store store) : IProjection
+    {
+        public Task<string?> LoadPositionAsync(CancellationToken cancellationToken) => Task.FromResult(store.Position);
+
+        public Task ApplyAsync(ReceivedMessage message, PositionChange position, CancellationToken cancellationToken)
+        {
+            string text = message.Error?.Description ?? (message.IsLarge ? $"{message.Length} bytes" : message.GetText());
+            bool isNext = position.From == store.Position;
+            store.Position = position.To;
+            store.Applied.Enqueue(isNext ? text : $"{text} from {position.From}");
+            return text == store.FailsAfter ? throw new TimeoutException("The database has not answered.") : Task.CompletedTask;
+        }
+    }
+}
