@@ -95,7 +95,7 @@ internal sealed record GatewayOptions
     /// <summary>Whether MQTT 5 clients get the verified publisher as a user property.</summary>
     public bool HasPublisherProperty { get; init; } = true;
 
-    /// <summary>Whether AMQP clients get the verified publisher as a header.</summary>
+    /// <summary>Whether AMQP clients get the verified publisher and the position in an order as headers.</summary>
     public bool HasPublisherHeader { get; init; } = true;
 
     /// <summary>Whether the operator has allowed addresses other than loopback without TLS.</summary>

@@ -1,6 +1,7 @@
 using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Receiving;
 using Bft.Wire.Dialing;
 
@@ -108,9 +109,14 @@ internal sealed class ContentFetcher(
         return queues.Count > 0;
     }
 
-    private void OnFound(Delivery delivery, ILookup<MessagePosition, (MessageQueue, QueuedMessage)> wanted, List<Entry> manifests)
+    private void OnFound(Delivery delivery, ILookup<MessagePosition, (MessageQueue, QueuedMessage Message)> wanted, List<Entry> manifests)
     {
         Entry entry = decoder.Decode(delivery);
+        if (wanted[entry.Position].FirstOrDefault().Message is { OrderBatch: >= 0 and var batch })
+        {
+            entry.Place = new OrderPlace(new OrderPosition(batch, entry.Position.Index));
+        }
+
         if (entry.Large?.Manifest is not null)
         {
             manifests.Add(entry);

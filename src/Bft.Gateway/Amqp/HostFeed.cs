@@ -84,6 +84,11 @@ internal sealed class HostFeed : IHostEvents
     /// <summary>Whether the gateway's key may read the topic. Without that right, its clients can only publish.</summary>
     public bool MayRead => _feeds.MayRead(Topic);
 
+    /// <summary>In an ordered topic, a confirm says that the message has its position.</summary>
+    public bool MayConfirmEarly => _client.Cluster.OrderOf(Topic) is null;
+
+    private bool HasRoutedAllOrdered => _feed is { IsStalled: true } && Host.Streams.Position.Covers(_feed.Head);
+
     public long Now => _time.WallMs;
 
     /// <summary>Tells whether a certified message is in its queues, or will not get there for now.</summary>
@@ -199,7 +204,7 @@ internal sealed class HostFeed : IHostEvents
         Host.Scheduler.PumpBackground();
         RouteSome();
         if (Host.IsRecovering && _end is not null
-            && (!MayRead || (_reader is not null && (Host.Streams.Position.Covers(_end) || Host.Room.IsFull))))
+            && (!MayRead || (_reader is not null && (Host.Streams.Position.Covers(_end) || Host.Room.IsFull || HasRoutedAllOrdered))))
         {
             FinishRecovery(_end);
         }
@@ -356,6 +361,7 @@ internal sealed class HostFeed : IHostEvents
     {
         QueuedMessage origin = new(stream, entry.Position.Sequence.Value, entry.Position.Index)
         {
+            OrderBatch = entry.Place?.Position.Batch ?? -1,
             ExpiresAt = content.ExpiresAt,
             IsRedelivered = entry.IsPossibleRepeat,
         };

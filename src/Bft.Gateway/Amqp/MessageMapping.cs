@@ -109,7 +109,7 @@ internal sealed class MessageMapping(BftClient client, GatewayOptions options, M
 
     /// <summary>Returns what the gateway's consumers will get of a message that one of its clients sends.</summary>
     public Content AsDelivered(Content sent) =>
-        Complete(sent.Exchange, sent.RoutingKey, sent.Properties, sent.Body, client.Identity);
+        Complete(sent.Exchange, sent.RoutingKey, sent.Properties, sent.Body, client.Identity, place: null);
 
     /// <summary>Other publishers choose these bytes, so only what makes valid frames is passed on.</summary>
     /// <returns>Null if the exchange or the routing key is too long for AMQP.</returns>
@@ -129,7 +129,8 @@ internal sealed class MessageMapping(BftClient client, GatewayOptions options, M
             key is { } given ? WireText.Of(given.Span) : WireText.FromUnicode(entry.Message.Subject.Replace('/', '.')),
             keepsUser ? properties : properties.Without(Property.UserId),
             entry.Message.Payload,
-            entry.Publisher);
+            entry.Publisher,
+            entry.Place);
         content.DueAt = entry.Envelope.Due?.ToUnixTimeMilliseconds() ?? 0;
         content.ExpiresAt = entry.Envelope.Expires?.ToUnixTimeMilliseconds() ?? 0;
         return content;
@@ -193,13 +194,16 @@ internal sealed class MessageMapping(BftClient client, GatewayOptions options, M
     }
 
     private Content Complete(
-        string exchange, string key, BasicProperties properties, ReadOnlyMemory<byte> body, PublicKey publisher)
+        string exchange, string key, BasicProperties properties, ReadOnlyMemory<byte> body, PublicKey publisher, OrderPlace? place)
     {
         FieldTable headers = properties.Headers;
         FieldTable shown = headers.Without(Content.BlindCopyHeader);
 
         // Without the option's header, one that the sender has chosen must not pass for the verified one.
         shown = options.HasPublisherHeader ? shown.With(PublisherHeader, ValueOf(publisher)) : shown.Without(PublisherHeader);
+        shown = options.HasPublisherHeader && place is not null
+            ? shown.With(OrderPlace.Header, FieldValue.Of(place.Position.ToString()))
+            : shown.Without(OrderPlace.Header);
         properties = shown == headers ? properties : properties.With(shown);
         return new Content(exchange, key, properties, body) { Copies = Content.CopiesIn(headers) };
     }

@@ -12,6 +12,7 @@ namespace Bft.Gateway;
 internal sealed class Entry : IRetainedMessage
 {
     public const string TooLarge = "TooLarge";
+    public const string Expired = "Expired";
     public const string RetainHeader = "mqtt-retain";
     public const string ExchangeHeader = "amqp-exchange";
     public const string RoutingKeyHeader = "amqp-key";
@@ -51,6 +52,9 @@ internal sealed class Entry : IRetainedMessage
     public string? Name { get; init; }
 
     public MessagePosition Position { get; init; }
+
+    /// <summary>Is null unless the topic is ordered.</summary>
+    public OrderPlace? Place { get; set; }
 
     /// <summary>Where a reader is in the stream after this message.</summary>
     public CursorPosition After { get; init; }
@@ -116,6 +120,7 @@ internal sealed class Entry : IRetainedMessage
             Envelope = envelope ?? Envelope.None,
             Name = isReadable ? names.NameOf(delivery.Topic, message.Subject) : null,
             Position = delivery.MessagePosition,
+            Place = OrderPlace.Of(delivery),
             After = delivery.CommitPoint.Position,
             IsPossibleRepeat = delivery.IsPossibleRepeat,
             IsInternal = envelope is null,
@@ -163,6 +168,7 @@ internal sealed class Entry : IRetainedMessage
         Message = Large!.Manifest!.Value with { Payload = body },
         Envelope = Envelope,
         Position = Position,
+        Place = Place,
         Counter = Counter,
         IsPossibleRepeat = IsPossibleRepeat,
     };

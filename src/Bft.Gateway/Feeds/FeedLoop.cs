@@ -140,7 +140,9 @@ internal sealed class FeedLoop(
                 (_openedAt, _readAt, _isFollowing) = (time.MonotonicMs, 0, false);
                 if (end is not null)
                 {
-                    await ReadAsync(new SubscriptionOptions { Until = end, KnownEnd = end }, idle: null, slot);
+                    // An order may put later batches among those up to the end, and none of them may be left for afterwards.
+                    Cursor? until = client.Cluster.OrderOf(feed.Topic) is null ? end : null;
+                    await ReadAsync(new SubscriptionOptions { Until = until, KnownEnd = end }, idle: null, slot);
                     end = Reach(end);
                 }
 
@@ -195,6 +197,25 @@ internal sealed class FeedLoop(
                 Skip(next.Gaps);
                 _readAt = time.MonotonicMs;
             }
+            else if (next.Stall is not null)
+            {
+                OnStalled();
+            }
+            else if (next.IsKnownEndReached && options.Until is null)
+            {
+                return;
+            }
+        }
+    }
+
+    /// <summary>The time counts as reading, so that another topic can have the slot.</summary>
+    private void OnStalled()
+    {
+        _readAt = time.MonotonicMs;
+        using (stateLock.Enter())
+        {
+            _attempt!.Token.ThrowIfCancellationRequested();
+            feed.OnStalled();
         }
     }
 

@@ -55,6 +55,7 @@ internal sealed class FeedReader(TopicFeed feed, Cursor position, Action wake, A
             {
                 NoteGap(entry.Position.Stream, entry.Position.Sequence);
                 position.Set(entry.Position.Stream, entry.After);
+                position.Mark = entry.Place?.Mark ?? position.Mark;
                 return entry;
             }
         }

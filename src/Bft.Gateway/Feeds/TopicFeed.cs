@@ -61,6 +61,9 @@ internal sealed class TopicFeed : ISaved
     /// <summary>Whether the feed has reached the end that the topic had when the gateway started.</summary>
     public bool IsReady { get; set; }
 
+    /// <summary>Whether the feed has all that is ordered, and further messages have waited for some seconds.</summary>
+    public bool IsStalled { get; private set; }
+
     /// <summary>Whether a client was told of a certificate for a batch that the feed has not read yet.</summary>
     public bool IsLagging => _published is not null;
 
@@ -117,7 +120,18 @@ internal sealed class TopicFeed : ISaved
 
     /// <summary>Completes when the feed has read what the gateway has published so far.</summary>
     public Task WhenCurrentAsync(CancellationToken cancellationToken) =>
-        _published is { } last ? _stateLock.WaitUntilAsync(_advanced, () => HasPassed(last), cancellationToken) : Task.CompletedTask;
+        _published is { } last && !IsStalled ? WhenPassedAsync(last, cancellationToken) : Task.CompletedTask;
+
+    public Task WhenPassedAsync(CertifiedBatch batch, CancellationToken cancellationToken) =>
+        _stateLock.WaitUntilAsync(_advanced, () => HasPassed(batch), cancellationToken);
+
+    /// <summary>One stalled order must not keep the gateway from serving what it has, and its other topics.</summary>
+    public void OnStalled()
+    {
+        IsStalled = true;
+        _feeds.OnReady(this);
+        OnAdvanced();
+    }
 
     /// <summary>Completes when the feed has read up to an end that the witnesses have shown, or cannot do so any more.</summary>
     public Task ReadUpToAsync(Cursor end, CancellationToken cancellationToken)
@@ -145,6 +159,8 @@ internal sealed class TopicFeed : ISaved
             Recent.Add(entry);
         }
 
+        Head.Mark = entries[^1].Place?.Mark ?? Head.Mark;
+        IsStalled = false;
         OnAdvanced();
     }
 

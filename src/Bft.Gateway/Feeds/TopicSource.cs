@@ -25,6 +25,7 @@ internal sealed class TopicSource : IDisposable
         CallsForTopics = Math.Max(1, (client.Cluster.Edge.PerKeyMax ?? CallsByDefault) / 4);
         FeedSlots = new CallSlots(CallsForTopics, time);
         CatchUpSlots = new CallSlots(Math.Max(1, CallsForTopics / 2), time);
+        monitoring.Gauge("bft_gateway_stalled_orders", () => client.Orders.Stalled.Count, "Ordered topics whose messages wait for their positions.");
         _searches = new(new() { PermitLimit = Math.Max(1, CallsForTopics / 4), QueueLimit = int.MaxValue }); // bound: feeds and users
     }
 

@@ -11,6 +11,7 @@ internal sealed record ProblemAnswer(string Type, string Title, int Status, stri
 
 internal sealed record PublishedAnswer(
     string Topic, string Stream, ulong Sequence, int Position,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? OrderPosition,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] byte[]? Receipt);
 
 internal sealed record SentAnswer(
@@ -53,7 +54,9 @@ internal sealed record LargeEvent(string Event, string Publisher, string? Name, 
 
 /// <summary>The content follows, unless there is an error.</summary>
 internal sealed record MessageEvent(
-    string Event, string Publisher, string? Name, string Stream, ulong Sequence, int Position, bool Redelivery, bool PossibleRepeat,
+    string Event, string Publisher, string? Name, string Stream, ulong Sequence, int Position,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? OrderPosition,
+    bool Redelivery, bool PossibleRepeat,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Error);
 
 /// <summary>The JSON that clients get. Fields stand in the order of their declaration, and openapi.json describes them.</summary>

@@ -131,7 +131,9 @@ internal sealed class EventSender(
 
                 source.OnMoved(entry.Position.Stream);
                 _hasMovedSinceId = true;
-                if (isWanted && !entry.IsHidden(time))
+
+                // All readers of an order get the same list, whatever the clocks of their gateways say.
+                if (isWanted && (entry.Place is null ? !entry.IsHidden(time) : !entry.IsInternal))
                 {
                     _events.Add((entry, source.Current(), null));
                     (bytes, _hasMovedSinceId) = (bytes + entry.Bytes, _events[^1].Id is null);
@@ -165,7 +167,7 @@ internal sealed class EventSender(
             else
             {
                 monitoring.OnDelivered();
-                events.WriteMessage(entry!, client.Cluster.NameOf(entry!.Publisher), id);
+                events.WriteMessage(entry!, client.Cluster.NameOf(entry!.Publisher), id, hasExpired: entry.Place is not null && entry.IsHidden(time));
             }
         }
 

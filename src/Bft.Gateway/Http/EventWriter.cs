@@ -34,14 +34,15 @@ internal sealed class EventWriter(IBufferWriter<byte> output) : IDisposable
         Write(data.Event, data, AnswerJson.Default.LargeEvent);
     }
 
-    public void WriteMessage(Entry entry, string? publisherName, string? id)
+    public void WriteMessage(Entry entry, string? publisherName, string? id, bool hasExpired = false)
     {
+        string? error = entry.Error ?? (hasExpired ? Entry.Expired : null);
         MessagePosition at = entry.Position;
         MessageEvent data = new(
-            "message", entry.Publisher.ToString(), publisherName, at.Stream.ToString(), at.Sequence.Value, at.Index, Redelivery: false,
-            entry.IsPossibleRepeat, entry.Error);
+            "message", entry.Publisher.ToString(), publisherName, at.Stream.ToString(), at.Sequence.Value, at.Index,
+            entry.Place?.Position.ToString(), Redelivery: false, entry.IsPossibleRepeat, error);
         Encoding.UTF8.GetBytes(id is null ? "data: " : $"id: {id}\ndata: ", output);
-        if (entry.Error is null)
+        if (error is null)
         {
             MessageJson.Write(_json.Begin(data, AnswerJson.Default.MessageEvent), entry.Message);
             _json.End();

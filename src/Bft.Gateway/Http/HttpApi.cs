@@ -12,8 +12,8 @@ namespace Bft.Gateway;
 /// <summary>Routes HTTP requests, and turns failures into problem details (RFC 9457). openapi.json describes the routes.</summary>
 internal sealed class HttpApi(
     RequestGuard guard, RequestBodies bodies, TopicRights rights, EventStreams events, Mailboxes mailboxes, Queues queues, Proofs proofs,
-    ReceiptCheck receipts, IWebSocketServer webSockets, TopicWriter writer, GatewayOptions options, RunLifetime lifetime,
-    Monitoring monitoring, TimeProvider time)
+    ReceiptCheck receipts, IWebSocketServer webSockets, TopicWriter writer, OwnPositions positions, DirectoryWatch directory,
+    GatewayOptions options, RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
 {
     private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(2);
 
@@ -148,7 +148,7 @@ internal sealed class HttpApi(
 
     private async Task PublishAsync(HttpContext http, User user, Topic topic, byte[] body, CancellationToken cancellationToken)
     {
-        http.Request.Allow("subject", "key", "receipt", "retain", "timeout");
+        http.Request.Allow("subject", "key", "receipt", "retain", "ordered", "timeout");
         (bool wantsReceipt, bool isRetained) = (http.Request.Flag("receipt"), http.Request.Flag("retain"));
         Message message = http.Request.Message(body);
         message = isRetained ? message with { Headers = [.. message.Headers!, new(Entry.RetainHeader, "1"u8.ToArray())] } : message;
@@ -158,10 +158,37 @@ internal sealed class HttpApi(
             throw new Problem(429, RetainedStore.NoRoom);
         }
 
+        bool wantsPosition = http.Request.Flag("ordered");
+        if (wantsPosition && await WhyNoPositionAsync(topic, cancellationToken) is { } reason)
+        {
+            throw new Problem(409, reason);
+        }
+
         PublishedMessage published = await writer.PublishAsync(new(topic, message), wantsReceipt, cancellationToken);
+        OrderedBatch? placed = wantsPosition ? await WaitForPositionAsync(published.Batch, cancellationToken) : null;
         MessagePosition at = published.MessagePosition;
-        byte[]? receipt = wantsReceipt ? published.ToReceipt().Encode() : null;
-        await http.AnswerAsync(new(topic.Name, at.Stream.ToString(), at.Sequence.Value, at.Index, receipt), AnswerJson.Default.PublishedAnswer);
+        byte[]? receipt = wantsReceipt ? (placed?.ToReceipt(at.Index) ?? published.ToReceipt()).Encode() : null;
+        PublishedAnswer answer = new(topic.Name, at.Stream.ToString(), at.Sequence.Value, at.Index, placed?.PositionOf(at.Index).ToString(), receipt);
+        await http.AnswerAsync(answer, AnswerJson.Default.PublishedAnswer);
+    }
+
+    /// <summary>The topic may have been ordered a moment ago.</summary>
+    private async Task<string?> WhyNoPositionAsync(Topic topic, CancellationToken cancellationToken)
+    {
+        await directory.TryLearnAsync(() => positions.WhyNot(topic) is null, cancellationToken);
+        return positions.WhyNot(topic);
+    }
+
+    private async Task<OrderedBatch> WaitForPositionAsync(CertifiedBatch batch, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await positions.WaitAsync(batch, cancellationToken);
+        }
+        catch (OperationCanceledException)
+        {
+            throw new Problem(504, "The message is certified, but has no position yet. It gets one when the order goes on, so do not repeat it.");
+        }
     }
 
     private async Task ServeWebSocketAsync(HttpContext http)

@@ -5,6 +5,7 @@ using Bft.Client;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Microsoft.Net.Http.Headers;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
@@ -16,6 +17,10 @@ internal sealed class MessageMap(
     BftClient client, NameMap names, TopicWriter writer, GatewayOptions options, Monitoring monitoring, TimeProvider time)
 {
     public const string OriginHeader = "mqtt-origin";
+
+    /// <summary>A publisher sets this property to get its position in the acknowledgement.</summary>
+    public const string OrderedProperty = "bft-ordered";
+
     private const string QosHeader = "mqtt-qos";
     private const string Utf8Header = "mqtt-utf8";
     private const string ResponseHeader = "mqtt-response-topic";
@@ -75,7 +80,7 @@ internal sealed class MessageMap(
         foreach (MqttUserProperty property in packet.UserProperties ?? [])
         {
             id = property.Name == IdHeader ? user.IdFor(Encoding.UTF8.GetString(property.ValueBuffer.Span)) : id;
-            if (property.Name is not (IdHeader or PublisherProperty))
+            if (property.Name is not (IdHeader or PublisherProperty or OrderedProperty or OrderPlace.Header))
             {
                 (headers ??= []).Add(Entry.IsReserved(property.Name)
                     ? throw new MqttRefusal(Reason.ImplementationSpecific, $"The property name '{property.Name}' is reserved.")
@@ -174,8 +179,16 @@ internal sealed class MessageMap(
                 : PublisherOf(entry.Publisher.ToString()));
         }
 
+        if (mayNamePublisher && entry.Place is { } place)
+        {
+            packet.UserProperties.Add(PropertyOf(place.Position));
+        }
+
         return packet;
     }
+
+    public static MqttUserProperty PropertyOf(OrderPosition position) =>
+        new(OrderPlace.Header, Encoding.UTF8.GetBytes(position.ToString()).AsMemory());
 
     private static MqttUserProperty PublisherOf(string name) => new(PublisherProperty, Encoding.UTF8.GetBytes(name).AsMemory());
 

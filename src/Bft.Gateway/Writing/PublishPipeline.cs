@@ -125,7 +125,9 @@ internal sealed class PublishPipeline<TAck>
         await (item.Original?.WaitAsync(cancellationToken) ?? Task.CompletedTask);
         if (item.Certified is { } certified)
         {
-            _writer.OnCertified(await certified.WaitAsync(cancellationToken));
+            CertifiedBatch batch = await certified.WaitAsync(cancellationToken);
+            _writer.OnCertified(batch);
+            await (item.BeforeAck?.Invoke(batch, item.Index, cancellationToken) ?? Task.CompletedTask);
             Topics.Add(item.Publication!.Topic.Name);
         }
     }
@@ -135,6 +137,9 @@ internal sealed class PublishPipeline<TAck>
     {
         /// <summary>The message is dropped once its publisher has a copy, so that the collector need not move it.</summary>
         public Publication? Publication { get; set; } = Publication;
+
+        /// <summary>Gets the certified batch and the message's index in it. The acknowledgement waits for it.</summary>
+        public Func<CertifiedBatch, int, CancellationToken, Task>? BeforeAck { get; init; }
 
         /// <summary>What <see cref="TopicWriter.Prepare"/> has returned, and whatever else must come first.</summary>
         public Task Prepared { get; init; } = Task.CompletedTask;

@@ -200,7 +200,8 @@ internal sealed class PublishTracker(
     {
         Content? address = message.Address;
         message.Address = null;
-        if (address is not null && !client.Feed.EarlyConfirms.IsPaused && _confirmedEarly == _certified.Count + _routed.Count - 1
+        if (address is not null && client.Feed.MayConfirmEarly && !client.Feed.EarlyConfirms.IsPaused
+            && _confirmedEarly == _certified.Count + _routed.Count - 1
             && message.Item.Certified?.Result is { } batch && !client.Feed.HasRouted(batch, message.Item.Index)
             && client.Host.IsSureToQueue(address) && fencing.IsSafe(fencing.TakeFence()))
         {

@@ -88,6 +88,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
     {
         QueuedMessage letter = new(message.Stream, message.Sequence, message.Index)
         {
+            OrderBatch = message.OrderBatch,
             Magnitude = message.Magnitude,
             IsDeleted = message.IsDeleted,
             Deaths = message.Deaths,
@@ -125,6 +126,7 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
             // After a crash, the same dead letter may have been delivered already.
             QueuedMessage copy = new(letter.Stream, letter.Sequence, letter.Index)
             {
+                OrderBatch = letter.OrderBatch,
                 Deaths = route.Deaths,
                 IsRedelivered = host.MayRepeat(letter),
             };

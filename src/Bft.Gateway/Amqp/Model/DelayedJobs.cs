@@ -40,6 +40,7 @@ internal sealed class DelayedJobs(VirtualHost host, MessageQueue queue)
 
     private static QueuedMessage CopyOf(QueuedMessage job) => new(job.Stream, job.Sequence, job.Index)
     {
+        OrderBatch = job.OrderBatch,
         Magnitude = job.Magnitude,
         IsRedelivered = job.IsRedelivered,
     };

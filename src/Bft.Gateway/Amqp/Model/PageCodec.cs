@@ -5,6 +5,7 @@ namespace Bft.Gateway.Amqp;
 internal static class PageCodec
 {
     private const int RunBytesMax = 32;
+    private const int PositionBytesMax = 10;
 
     [Flags]
     private enum Changed : byte
@@ -22,7 +23,7 @@ internal static class PageCodec
 
     /// <summary>Returns about the most that a message adds to a page.</summary>
     public static int BytesMaxOf(QueuedMessage message) =>
-        RunBytesMax + (message.Deaths is { } deaths ? DeathCodec.BytesMaxOf(deaths) : 0);
+        RunBytesMax + (message.OrderBatch < 0 ? 0 : PositionBytesMax) + (message.Deaths is { } deaths ? DeathCodec.BytesMaxOf(deaths) : 0);
 
     /// <summary>Marks all messages of an encoded page as redelivered.</summary>
     public static void MarkRedelivered(byte[] page) => page[0] = 1;
@@ -48,6 +49,11 @@ internal static class PageCodec
             }
 
             WriteRun(writer, before, messages[first], count, histories);
+        }
+
+        if (messages.Exists(message => message.OrderBatch >= 0))
+        {
+            WritePositions(writer, messages);
         }
     });
 
@@ -85,8 +91,44 @@ internal static class PageCodec
             index += count - 1;
         }
 
+        if (!reader.IsAtEnd())
+        {
+            ReadPositions(reader, messages);
+        }
+
         return messages;
     });
+
+    /// <summary>Writes each run of messages in one batch as its length, and its position's difference from the one before.</summary>
+    private static void WritePositions(BinaryWriter writer, List<QueuedMessage> messages)
+    {
+        long before = 0;
+        for (int first = 0, end = 1; first < messages.Count; first = end++)
+        {
+            while (end < messages.Count && messages[end].OrderBatch == messages[first].OrderBatch)
+            {
+                end++;
+            }
+
+            writer.Write7BitEncodedInt(end - first);
+            writer.Write7BitEncodedInt64(ZigZag(messages[first].OrderBatch - before));
+            before = messages[first].OrderBatch;
+        }
+    }
+
+    private static void ReadPositions(BinaryReader reader, List<QueuedMessage> messages)
+    {
+        long position = 0;
+        for (int next = 0; next < messages.Count;)
+        {
+            int count = reader.Read7BitEncodedInt();
+            position += ReadSigned(reader);
+            for (; count > 0; count--)
+            {
+                messages[next++].OrderBatch = position;
+            }
+        }
+    }
 
     private static bool Follows(QueuedMessage before, QueuedMessage next) =>
         next.Index == before.Index + 1 && Between(before, next) == Changed.None;

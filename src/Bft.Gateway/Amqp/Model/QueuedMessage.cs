@@ -28,6 +28,9 @@ internal sealed class QueuedMessage(KnownStream stream, ulong sequence, int inde
 
     public MessagePosition Position => new(stream.Id, new Sequence(sequence), index);
 
+    /// <summary>The position of its batch in the topic's order, or -1. A fetch of its content does not show that.</summary>
+    public long OrderBatch { get; set; } = -1;
+
     /// <summary>When it expires, in milliseconds since 1970, or 0 if it never does.</summary>
     public long ExpiresAt { get; set; }
 
@@ -66,5 +69,5 @@ internal sealed class QueuedMessage(KnownStream stream, ulong sequence, int inde
     public bool IsLost => stream.IsPurged || (Content is null && (IsDeleted || sequence < stream.Floor));
 
     /// <summary>What the reference takes of memory.</summary>
-    public int IndexBytes => Deaths is null ? 96 : 256 + (128 * Deaths.Deaths.Count);
+    public int IndexBytes => Deaths is null ? 104 : 264 + (128 * Deaths.Deaths.Count);
 }

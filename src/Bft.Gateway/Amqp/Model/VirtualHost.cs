@@ -131,6 +131,7 @@ internal sealed class VirtualHost
         {
             QueuedMessage message = new(origin.Stream, origin.Sequence, origin.Index)
             {
+                OrderBatch = origin.OrderBatch,
                 ExpiresAt = origin.ExpiresAt,
                 IsRedelivered = origin.IsRedelivered || MayRepeat(origin),
             };

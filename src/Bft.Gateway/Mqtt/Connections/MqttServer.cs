@@ -2,9 +2,9 @@ namespace Bft.Gateway;
 
 /// <summary>Puts the parts of an MQTT connection together, over any transport, and runs it.</summary>
 internal sealed class MqttServer(
-    Broker broker, MessageMap messages, EarlierMessages earlier, TopicSet feeds, TopicWriter writer, DirectoryWatch directory,
-    NameMap names, SerialNumbers numbers, Access access, UploadBudget uploads, Limits limits, RunLifetime lifetime,
-    Monitoring monitoring, TimeProvider time) : IWebSocketServer
+    Broker broker, MessageMap messages, EarlierMessages earlier, TopicSet feeds, TopicWriter writer, OwnPositions positions,
+    DirectoryWatch directory, NameMap names, SerialNumbers numbers, Access access, UploadBudget uploads, Limits limits,
+    RunLifetime lifetime, Monitoring monitoring, TimeProvider time) : IWebSocketServer
 {
     public string Subprotocol => "mqtt";
 
@@ -17,7 +17,8 @@ internal sealed class MqttServer(
         Attachment client = new(new PacketWriter(broker, messages, monitoring, codec, transport.Output, room.Set));
         NewRights rights = new(directory, names, feeds, writer, time, reading.Token);
         using PublishPackets publishes = new(
-            client, terms, codec, rights, room, broker, messages, earlier, writer, feeds, names, lifetime, monitoring, time, reading.Token);
+            client, terms, codec, rights, room, broker, messages, earlier, writer, positions, feeds, names, lifetime, monitoring, time,
+            reading.Token);
         SessionPackets session = new(
             client, terms, codec, rights, publishes, broker, messages, access, feeds, names, numbers, limits, time, reading.Token);
         await new MqttConnection(transport, client, terms, codec, session, publishes, room, reading, broker, uploads, monitoring, time)

@@ -1,3 +1,4 @@
+using Bft.Client;
 using Bft.Protocol.Bodies;
 using MQTTnet.Packets;
 using MQTTnet.Protocol;
@@ -7,8 +8,8 @@ namespace Bft.Gateway;
 /// <summary>Publishes one connection's messages in order, and acknowledges each when it is certified.</summary>
 internal sealed class PublishPackets(
     Attachment client, ConnectionTerms terms, PacketCodec codec, NewRights rights, Signal room, Broker broker, MessageMap messages,
-    EarlierMessages earlier, TopicWriter writer, TopicSet feeds, NameMap names, RunLifetime lifetime, Monitoring monitoring,
-    TimeProvider time, CancellationToken reading) : IDisposable
+    EarlierMessages earlier, TopicWriter writer, OwnPositions positions, TopicSet feeds, NameMap names, RunLifetime lifetime,
+    Monitoring monitoring, TimeProvider time, CancellationToken reading) : IDisposable
 {
     /// <summary>How long a will or a change of subscriptions waits for earlier messages to reach their subscribers.</summary>
     public static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(2);
@@ -156,17 +157,33 @@ internal sealed class PublishPackets(
             throw new MqttRefusal(Reason.QuotaExceeded, RetainedStore.NoRoom);
         }
 
+        Func<CertifiedBatch, int, CancellationToken, Task>? beforeAck = null;
+        if (ack.Qos > 0 && publish.UserProperties?.Exists(property => property.Name == MessageMap.OrderedProperty) == true)
+        {
+            List<MqttUserProperty> answer = [];
+            ack = ack with { Properties = terms.WantsProblemText ? answer : null };
+            beforeAck = positions.WhyNot(publication.Topic) is { } reason
+                ? throw new MqttRefusal(Reason.ImplementationSpecific, reason)
+                : async (batch, index, token) => answer.Add(MessageMap.PropertyOf((await positions.WaitAsync(batch, token)).PositionOf(index)));
+        }
+
         Task prepared = Prepare(publication);
         prepared = arrival.Wills.IsCompleted ? prepared : Task.WhenAll(prepared, arrival.Wills);
         if (arrival.Tag is not { } tag)
         {
-            return new(ack, publication) { Prepared = prepared };
+            return new(ack, publication) { Prepared = prepared, BeforeAck = beforeAck };
         }
 
         TaskCompletionSource<Task> outcome = new();
         Task certified = outcome.Task.Unwrap();
         broker.AddUnreleased(arrival.Session, tag, certified);
-        return new(ack with { Session = arrival.Session }, publication) { Prepared = prepared, Original = certified, Outcome = outcome };
+        return new(ack with { Session = arrival.Session }, publication)
+        {
+            Prepared = prepared,
+            Original = certified,
+            Outcome = outcome,
+            BeforeAck = beforeAck,
+        };
     }
 
     private Task Prepare(Publication publication)
@@ -214,7 +231,13 @@ internal sealed class PublishPackets(
         else if (ack.Qos == 1)
         {
             Interlocked.Decrement(ref _unacknowledged);
-            client.Writer.Send(new MqttPubAckPacket { PacketIdentifier = ack.PacketId, ReasonCode = (MqttPubAckReasonCode)ack.Reason, ReasonString = ack.Text });
+            client.Writer.Send(new MqttPubAckPacket
+            {
+                PacketIdentifier = ack.PacketId,
+                ReasonCode = (MqttPubAckReasonCode)ack.Reason,
+                ReasonString = ack.Text,
+                UserProperties = ack.Properties,
+            });
         }
         else if (ack.Qos == 2)
         {
@@ -223,7 +246,13 @@ internal sealed class PublishPackets(
                 broker.OnCertified(session);
             }
 
-            client.Writer.Send(new MqttPubRecPacket { PacketIdentifier = ack.PacketId, ReasonCode = (MqttPubRecReasonCode)ack.Reason, ReasonString = ack.Text });
+            client.Writer.Send(new MqttPubRecPacket
+            {
+                PacketIdentifier = ack.PacketId,
+                ReasonCode = (MqttPubRecReasonCode)ack.Reason,
+                ReasonString = ack.Text,
+                UserProperties = ack.Properties,
+            });
         }
 
         if (client.IsEnded)
@@ -235,5 +264,6 @@ internal sealed class PublishPackets(
     private void OnFailed(Exception error) => broker.End(client, new MqttRefusal(Reason.UnspecifiedError, error.Message));
 
     private readonly record struct Ack(
-        ushort PacketId, int Qos, Reason Reason = default, string? Text = null, MqttSession? Session = null, bool IsRelease = false);
+        ushort PacketId, int Qos, Reason Reason = default, string? Text = null, MqttSession? Session = null, bool IsRelease = false,
+        List<MqttUserProperty>? Properties = null);
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json.Serialization;
 using Bft.Protocol.Bodies;
 
 namespace Bft.Gateway;
@@ -121,7 +122,7 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
             Message message = entry.SavedMessage;
             State.Put(MessageKind, KeyOf(entry.SavedAs = Queue.NextNumber()), new SavedMessage(
                 entry.Topic.Name, entry.Publisher.ToString(), message.Subject, message.ContentType, message.Headers
-                    ?? [], message.Payload, entry.Counter));
+                    ?? [], message.Payload, entry.Counter, entry.Place?.Position.ToString()));
         }
 
         _isSaved = true;
@@ -142,5 +143,6 @@ internal sealed class Outgoing(DeliveryQueue queue, Entry entry) : ISaved
 
     internal sealed record SavedMessage(
         string Topic, string Publisher, string Subject, string ContentType, IReadOnlyList<MessageHeader> Headers,
-        ReadOnlyMemory<byte> Payload, ulong Counter = 0);
+        ReadOnlyMemory<byte> Payload, ulong Counter = 0,
+        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? OrderPosition = null);
 }

@@ -1,6 +1,7 @@
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;
@@ -65,6 +66,7 @@ internal sealed class SavedSessions(
             PublicKey publisher = new(Convert.FromHexString(saved.Publisher));
             Entry entry = decoder.Restore(new Topic(saved.Topic), publisher, message);
             entry.Counter = saved.Counter;
+            entry.Place = OrderPosition.TryParse(saved.OrderPosition, out OrderPosition position) ? new OrderPlace(position) : null;
             messages[entry.SavedAs = numbers.Restore(key)] = (key, entry);
         });
         state.Load(Outgoing.Kind, (key, saved) =>
