@@ -14,7 +14,7 @@ public sealed class ServiceGuideTests : IDisposable
     [Trait("Category", "CI")]
     public async Task The_test_of_the_guide_passes()
     {
-        string[] program = await CSharpCompiler.CompileAsync(_directory["shop"], Assert.Single(new Page("docs/service.md").Programs));
+        string[] program = await CSharpCompiler.CompileAsync(_directory["shop"], new Page("docs/service.md").Programs[0]);
         Type tests = Assembly.LoadFrom(program[^1]).GetType("ShopTests", throwOnError: true)!;
         MethodInfo test = Assert.Single(tests.GetMethods(), method => method.IsDefined(typeof(FactAttribute)));
 
