@@ -1,4 +1,4 @@
-# A trial cluster of four witnesses, with a gateway and a dashboard. docs/kubernetes.md explains it.
+# A trial cluster of four witnesses and their orderers, with a gateway and a dashboard. docs/kubernetes.md explains it.
 # One volume holds all keys, so this cluster is only for trying Bft out.
 name: bft-trial
 
@@ -37,6 +37,7 @@ services:
         test -e "$$BFT_CLUSTER" ||
         bft init --out /var/lib/bft/cluster --name trial --host 127.0.0.1 --port ${BFT_WITNESS_PORT:-7400}
         --client client --client gateway --client dashboard
+        --client orderer0 --client orderer1 --client orderer2 --client orderer3
 
   witness-0:
     <<: *server
@@ -53,6 +54,22 @@ services:
   witness-3:
     <<: *server
     command: [node, --index, "3", --reload-on-change]
+
+  orderer-0:
+    <<: *server
+    command: [order, run, --identity=orderer0]
+
+  orderer-1:
+    <<: *server
+    command: [order, run, --identity=orderer1]
+
+  orderer-2:
+    <<: *server
+    command: [order, run, --identity=orderer2]
+
+  orderer-3:
+    <<: *server
+    command: [order, run, --identity=orderer3]
 
   gateway:
     <<: *server

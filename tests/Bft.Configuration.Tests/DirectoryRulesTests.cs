@@ -583,6 +583,70 @@ public sealed class DirectoryRulesTests
         Assert.Equal([new DirectoryRecord(new TopicPurge("acme/a"), 1234)], Change(edit => edit.Adopt()).AdoptedPurges);
     }
 
+    [Fact]
+    public void O11_the_orderer_of_cluster_yaml_belongs_to_its_organisation_and_works_for_all_until_it_refuses()
+    {
+        PublicKey orderer = Keys[14].PublicKey;
+        AddOrderers();
+
+        Assert.Equal(orderer, Cluster.ClientNamed("witness-orderer", Acme)?.Key);
+        Assert.Equal("acme", Cluster.Directory.OrganisationOf(orderer));
+        Assert.True(Cluster.Directory.HasNamed("acme", orderer));
+        Assert.Null(Cluster.Directory.ManagedBy(orderer));
+        Assert.True(Cluster.Rules.OrdersFor(orderer, "globex"));
+        Refused("listed in cluster.yaml", edit => edit.RemoveClient("witness-orderer"));
+        Refused("already lists", edit => edit.AddClient(Client("witness-orderer@acme", 8)));
+
+        Change(edit => edit.RefuseOrdersOf("globex"));
+        Assert.False(Cluster.Rules.OrdersFor(orderer, "globex"));
+    }
+
+    [Fact]
+    public void O1_an_added_orderer_takes_the_place_of_the_one_in_cluster_yaml_in_new_orders()
+    {
+        AddOrderers();
+        Assert.Equal(["witness-orderer@acme", "witness-orderer@globex"], OrderersOfNewTopic());
+
+        Change(edit => edit.AddClient(Client("orderer@acme", 8)));
+        Assert.Equal(["orderer@acme", "witness-orderer@globex"], OrderersOfNewTopic());
+
+        IEnumerable<string> OrderersOfNewTopic()
+        {
+            DirectoryEdit edit = new(Cluster, Acme, Ed25519.Instance) { Signer = Keys[4] };
+            edit.SetTopic(new("acme/bids", [], []));
+            edit.Orders.SetOrderers("acme/bids", null);
+            return edit.Orders.FindOrder("acme/bids")!.Orderers.Select(Cluster.LabelOf);
+        }
+    }
+
+    [Fact]
+    public void The_organisations_reach_a_client_with_their_orderers()
+    {
+        byte[] without = Cluster.Ownership.Bytes;
+        AddOrderers();
+
+        byte[] with = Cluster.Ownership.Bytes;
+        Assert.Equal(without, with[..without.Length]);
+        Assert.Equal([Keys[14].PublicKey, Keys[15].PublicKey], DirectoryCodec.ReadOrganisations(with)!.Select(one => one.Orderer));
+        Assert.All(DirectoryCodec.ReadOrganisations(without)!, one => Assert.Null(one.Orderer));
+        Assert.Null(DirectoryCodec.ReadOrganisations(with.AsSpan(..^1)));
+        Assert.Null(DirectoryCodec.ReadOrganisations([.. without, 0, 0, 0, 0]));
+    }
+
+    [Theory]
+    [InlineData(4, "has the key of an admin")]
+    [InlineData(6, "share the key of an orderer")]
+    [InlineData(15, "share the key of an orderer")]
+    public void An_orderer_needs_a_key_of_its_own(int key, string reason)
+    {
+        AddOrderers(key);
+
+        Assert.Contains(reason, Assert.Throws<ClusterFileException>(() => Cluster).Message, StringComparison.Ordinal);
+    }
+
+    private void AddOrderers(int ofAcme = 14) => _yaml = Cluster.WithOrganisations(
+        [.. Cluster.Directory.Organisations.Select(one => one with { Orderer = Keys[one.Name == "acme" ? ofAcme : 15].PublicKey })]).ToYaml();
+
     private static DirectoryClient Client(string name, int key) => DirectoryClient.Sign(name, Keys[key], null);
 
     private static RetiredKey Retired(DirectoryClient client) => new(client.Name, client.Key, client.Proof);

@@ -30,6 +30,7 @@ public sealed class FourOrganisationsTests : IDisposable
         string[] ids = [.. Regex.Matches(string.Concat(output), "Cluster id: [0-9a-f]{64}").Select(match => match.Value)];
         Assert.Equal(Enumerable.Repeat(ids[0], 1 + Parties.Length), ids);
         Assert.Contains(output, text => text.Contains("hello from alice", StringComparison.Ordinal));
+        Assert.Contains(output, text => Regex.IsMatch(text, "alice@a 0:0  offer\\s+alice@a 1:0  withdrawal"));
         AssertEachKeyIsInOneFile();
     }
 
@@ -81,8 +82,8 @@ public sealed class FourOrganisationsTests : IDisposable
 
     public void Dispose()
     {
-        // The tutorial stops its witnesses and removes these files, unless it failed before that.
-        foreach (string file in Directory.GetFiles(_directory.Root, "witness.pid", SearchOption.AllDirectories))
+        // The tutorial stops its processes and removes these files, unless it failed before that.
+        foreach (string file in Directory.GetFiles(_directory.Root, "*.pid", SearchOption.AllDirectories))
         {
             _ = OutsideProgram.ErrorOf("bash", "-c", $"kill -9 $(cat {file})");
         }
@@ -174,7 +175,7 @@ public sealed class FourOrganisationsTests : IDisposable
             .Where(path => new FileInfo(path).Length > 0)
             .ToDictionary(path => path, File.ReadAllText);
         string[] keys = [.. texts.Keys.Where(path => path.EndsWith(".key", StringComparison.Ordinal))];
-        Assert.Equal((4 * 3) + 1, keys.Length);
+        Assert.Equal((4 * 4) + 1, keys.Length);
         foreach (string key in keys)
         {
             string secret = Regex.Match(texts[key], "[0-9A-Za-z+/]{64}").Value;

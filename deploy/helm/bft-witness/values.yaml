@@ -145,7 +145,8 @@ gateway:
 # Runs one orderer, for every ordered topic that names its key. docs/order.md explains the set-up.
 orderer:
   enabled: false
-  # The name of a Secret with identity.key. No other process may use that key.
+  # The name of a Secret with the identity.key that `bft witness init` puts in the folder orderer. No other process
+  # may use that key.
   keySecret: bft-orderer
   # The volume holds the orderer's votes. Never restore it from a snapshot or a backup.
   persistence:

@@ -24,6 +24,8 @@ internal sealed record ClusterFolder(string ClusterFilePath)
 
     public string Clients => Path.Combine(Root, "clients");
 
+    public string OrdererKey => Path.Combine(Root, OrderEdits.OrdererName, IdentityFileName);
+
     public string AdminKey => Path.Combine(Root, AdminName, IdentityFileName);
 
     /// <summary>Names the client that commands use when there are several.</summary>

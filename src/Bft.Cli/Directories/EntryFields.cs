@@ -24,7 +24,7 @@ internal static class EntryFields
         };
 
     public static string SourceOf(ClusterFile cluster, ClientEntry client) =>
-        NameOf(client.Organisation is null || cluster.Directory.ManagedBy(client.Key) is not null
+        NameOf(client.Organisation is null || cluster.Directory.Ownership.ClientOf(client.Key) is not null
             ? PolicySource.File
             : PolicySource.Directory);
 

@@ -34,12 +34,12 @@ internal static class OrdererProcess
         ],
         Examples = """
             Examples:
-              bft order run --identity orderer
+              bft order run --identity witness/orderer
               bft order run --identity /etc/bft/orderer/identity.key --data /var/lib/bft-orderer --metrics 127.0.0.1:9465
 
             The orderer finds its topics in the directory, and needs no port. It keeps its votes beside its key, or in --data.
-            Never restore that folder from a backup, and never run one key twice. It works for its own organisation, and for
-            those that its admin names with `bft order accept`.
+            Never restore that folder from a backup, and never run one key twice. The orderer of `bft witness init` works for all
+            organisations. Another works for its own, and for those that its admin names with `bft order accept`.
             """,
     };
 

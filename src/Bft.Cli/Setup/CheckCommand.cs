@@ -74,7 +74,8 @@ internal static class CheckCommand
             $"Clients: {List(cluster.Clients.Select(client => client.Name))}",
             $"Topics: {List(cluster.Topics.Select(topic => topic.Pattern))}",
             .. cluster.Directory.Organisations.Select(one =>
-                $"Organisation {one.Name}: owns {List(one.Topics)}; admins {string.Join(", ", one.Admins)}"),
+                $"Organisation {one.Name}: owns {List(one.Topics)}; admins {string.Join(", ", one.Admins)}"
+                + (one.Orderer is { } orderer ? $"; orderer {orderer}" : "")),
             .. EntryNotes.Of(cluster).Select(note => $"Note: {note.Text}"),
             $"Cluster id: {cluster.Genesis.Cluster}",
         ];

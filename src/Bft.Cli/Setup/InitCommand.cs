@@ -82,10 +82,17 @@ internal static class InitCommand
             "Write no organisations. Clients and topics are then managed in cluster.yaml alone.",
     };
 
+    private static readonly Option<string?> RetainBytes = new("--retain-bytes")
+    {
+        HelpName = "SIZE",
+        Description = "With --from, the most bytes of messages that a witness keeps for each organisation, such as 10GB. Without "
+            + "it, one organisation can fill the disks, and none can have an append-only topic.",
+    };
+
     public static Command Create() => new Subcommand(
         "init", "Create a cluster.yaml, with new keys or from the operators' public entries.", Run)
     {
-        Takes = [Witnesses, Out, Name, Host, Port, Unix, From, Client, ClientFrom, NoDirectory],
+        Takes = [Witnesses, Out, Name, Host, Port, Unix, From, Client, ClientFrom, NoDirectory, RetainBytes],
         Examples = """
             Examples:
               bft init --witnesses 4 --out cluster
@@ -106,10 +113,9 @@ internal static class InitCommand
         CommandException.ThrowIf(
             Topic.WhyIllegal(name) is not null, "--name must be 1 to 255 bytes long, without control characters.");
         Members members = MembersOf(session);
+        Organisation[] organisations = OrganisationsOf(session, members);
         ClusterFile file = session.Has(From)
-            ? ClusterMaker.Assemble(
-                folder, name, members.Witnesses, members.NewClients, members.KnownClients,
-                session.Get(NoDirectory) ? [] : members.Organisations)
+            ? ClusterMaker.Assemble(folder, name, members.Witnesses, members.NewClients, members.KnownClients, organisations)
             : ClusterMaker.Make(
                 folder,
                 name,
@@ -133,6 +139,21 @@ internal static class InitCommand
         Array.ForEach(hasDefaultClient ? ["client"] : session.Get(Client), members.AddClient);
         Array.ForEach(session.Get(ClientFrom), members.AddClientsFrom);
         return members;
+    }
+
+    private static Organisation[] OrganisationsOf(Session session, Members members)
+    {
+        Organisation[] organisations = session.Get(NoDirectory) ? [] : [.. members.Organisations];
+        if (session.Get(RetainBytes) is not { } text)
+        {
+            return organisations;
+        }
+
+        long? bytes = Quantity.Bytes(text);
+        CommandException.ThrowIf(!(bytes > 0), "--retain-bytes takes a size, such as 10GB.");
+        CommandException.ThrowIf(
+            organisations is [], "--retain-bytes needs --from, with files of `bft witness init --organisation`.");
+        return [.. organisations.Select(one => one with { RetainBytes = bytes })];
     }
 
     private static string[] WitnessFiles(Session session)

@@ -60,6 +60,11 @@ internal static class InitReport
             yield return "others over another channel, and starts the witness from the directory that has its keys:";
             yield return $"  {Screen.Program} check --cluster cluster.yaml";
             yield return $"  {Screen.Program} node --cluster cluster.yaml --key DIR";
+            if (file.Directory.Organisations.Any(one => one.Orderer is not null))
+            {
+                yield return $"  {Screen.Program} order run --cluster cluster.yaml --identity DIR/orderer";
+            }
+
             yield break;
         }
 

@@ -38,7 +38,8 @@ internal static class WitnessCommand
     private static readonly Option<string?> OrganisationName = new("--organisation")
     {
         HelpName = "NAME",
-        Description = "Also create an admin key in DIR/admin, and an entry for an organisation that owns the topics NAME/*.",
+        Description = "Also create an entry for an organisation that owns the topics NAME/*, with the keys of its admin and "
+            + "its orderer in DIR/admin and DIR/orderer.",
     };
 
     public static Command Create()
@@ -90,6 +91,11 @@ internal static class WitnessCommand
             """);
         if (organisation is not null)
         {
+            string orderer = Path.Combine(directory, OrderEdits.OrdererName);
+            session.Say($"""
+                Start the organisation's orderer beside it:
+                  {Screen.Program} order run --cluster cluster.yaml --identity {PlainText.Escape(Screen.Quoted(orderer))}
+                """);
             session.Say(
                 $"The admin key of {organisation} is in {Path.Combine(directory, ClusterFolder.AdminName)}. Move it to whoever manages the clients.");
         }
@@ -137,8 +143,12 @@ internal static class WitnessCommand
             files =>
             {
                 WitnessEntry witness = NewKeys.AddWitness(files, directory, index: 0, address);
+                ClusterFolder folder = new(file);
                 Organisation? own = organisation is null ? null
-                    : new(organisation, [NewKeys.AddKey(files, new ClusterFolder(file).AdminKey)], [$"{organisation}/*"]);
+                    : new(organisation, [NewKeys.AddKey(files, folder.AdminKey)], [$"{organisation}/*"])
+                    {
+                        Orderer = NewKeys.AddKey(files, folder.OrdererKey),
+                    };
                 files.AddText(
                     file, EntryFile.ToYaml(witness)
                         + (own is null ? "" : $"organisation: {DirectoryFileWriter.TextOf(own)}\n"));

@@ -78,11 +78,12 @@ public sealed class ClusterDirectory
     }
 
     /// <inheritdoc cref="OrganisationEntries.HasNamed"/>
-    internal bool HasNamed(string organisation, PublicKey key) => EntriesOf(organisation)?.HasNamed(key) == true;
+    internal bool HasNamed(string organisation, PublicKey key) =>
+        EntriesOf(organisation)?.HasNamed(key) == true || Ownership.OrdererOf(key)?.Organisation == organisation;
 
     /// <summary>D8: returns the organisation that a key is an admin of or has ever had a name in, or null.</summary>
     internal string? OrganisationOf(PublicKey key) =>
-        (ManagedBy(key) ?? Organisations.FirstOrDefault(one => HasNamed(one.Name, key)))?.Name;
+        Ownership.ClientOf(key)?.Organisation ?? Organisations.FirstOrDefault(one => HasNamed(one.Name, key))?.Name;
 
     /// <summary>Returns the digest of the organisation that a key manages, or else that of the whole directory.</summary>
     internal Digest OwnDigestOf(PublicKey admin) => EntriesOf(ManagedBy(admin)?.Name)?.Digest ?? Digest;
@@ -92,7 +93,7 @@ public sealed class ClusterDirectory
         _entries.Values.SelectMany(entries => entries.NamesEverGiven());
 
     internal ClientEntry? ClientOf(PublicKey key) =>
-        Ownership.Admins.GetValueOrDefault(key) ?? (RegistrationOf(key)?.Client is not { } client ? null
+        Ownership.ClientOf(key) ?? (RegistrationOf(key)?.Client is not { } client || Ownership.OrdererNamed(client.Name) is not null ? null
         : new ClientEntry(client.Name, key)
         {
             Organisation = DirectoryNames.OrganisationOf(client.Name),
@@ -103,7 +104,7 @@ public sealed class ClusterDirectory
 
     internal PublicKey? KeyOf(string name) => DirectoryNames.IsAdmin(name)
         ? Ownership.Admins.Values.FirstOrDefault(admin => admin.Name == name)?.Key
-        : (EntriesOf(DirectoryNames.OrganisationOf(name))?.Find(EntryKind.Client, name) as DirectoryClient)?.Key;
+        : Ownership.OrdererNamed(name) ?? (EntriesOf(DirectoryNames.OrganisationOf(name))?.Find(EntryKind.Client, name) as DirectoryClient)?.Key;
 
     internal DirectoryGroup? GroupOf(string name) =>
         EntriesOf(Ownership.OwnerOf(BuiltInTopics.Progress + name)?.Name)?.Find(EntryKind.Group, name) as DirectoryGroup;

@@ -45,20 +45,34 @@ internal static class DirectoryCodec
         other is not null && Encode(new DirectoryRecord(one, 0)).AsSpan().SequenceEqual(Encode(new DirectoryRecord(other, 0)));
 
     public static byte[] Encode(IReadOnlyList<Organisation> organisations) => organisations.Count == 0 ? [] : Build(writer =>
-        writer.List([.. organisations.OrderBy(one => one.Name, StringComparer.Ordinal)], one =>
+    {
+        Organisation[] sorted = [.. organisations.OrderBy(one => one.Name, StringComparer.Ordinal)];
+        writer.List(sorted, one =>
         {
             writer.Name(one.Name);
             writer.List(one.Admins, writer.Key);
             writer.List(one.Topics, writer.Name);
             writer.Numbers(one.ClientsMax, one.TopicsMax, one.Weight, one.MessagesPerSecond, one.BytesPerSecond, one.RetainBytes);
-        }));
+        });
+        if (sorted.Any(one => one.Orderer is not null))
+        {
+            Array.ForEach(sorted, one => writer.List<PublicKey>(one.Orderer is { } key ? [key] : [], writer.Key));
+        }
+    });
 
     /// <summary>Returns null if the bytes are malformed.</summary>
     public static IReadOnlyList<Organisation>? ReadOrganisations(ReadOnlySpan<byte> bytes)
     {
         StatementReader reader = new(bytes);
         List<Organisation> read = bytes.IsEmpty ? [] : ReadList(ref reader, Organisation.CountMax, ReadOrganisation);
-        return reader.IsComplete && read.DistinctBy(one => one.Name, StringComparer.Ordinal).Count() == read.Count ? read : null;
+        bool hasOrderers = !reader.IsComplete;
+        for (int place = 0; hasOrderers && place < read.Count; place++)
+        {
+            read[place] = read[place] with { Orderer = reader.Count16(1) == 1 ? reader.PublicKey() : null };
+        }
+
+        bool isCanonical = hasOrderers == read.Exists(one => one.Orderer is not null);
+        return reader.IsComplete && isCanonical && read.DistinctBy(one => one.Name, StringComparer.Ordinal).Count() == read.Count ? read : null;
     }
 
     public static void Record(this BinaryWriter writer, DirectoryRecord record)

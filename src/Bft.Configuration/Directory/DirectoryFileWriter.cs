@@ -9,6 +9,7 @@ internal static class DirectoryFileWriter
     /// <summary>The key "topics" is quoted, because scripts find the section of that name by searching for its text.</summary>
     public static string TextOf(Organisation one) =>
         $"{{name: {Quoted(one.Name)}, \"topics\": {List(one.Topics)}, admins: {List(one.Admins.Select(key => key.ToString()))}"
+        + Field("orderer", one.Orderer is { } orderer ? Quoted(orderer.ToString()) : null)
         + Field("clientsMax", one.ClientsMax == Organisation.EntriesByDefault ? null : Number(one.ClientsMax))
         + Field("topicsMax", one.TopicsMax == Organisation.EntriesByDefault ? null : Number(one.TopicsMax))
         + Field("weight", Number(one.Weight)) + Field("messagesPerSecond", Number(one.MessagesPerSecond))

@@ -15,6 +15,9 @@ public sealed record Organisation(string Name, IReadOnlyList<PublicKey> Admins, 
     internal const int EntriesByDefault = 10_000;
     internal const int EntriesMax = 100_000;
 
+    /// <summary>The key of the orderer that runs beside its witness, or null. It is the client <c>witness-orderer@NAME</c>.</summary>
+    public PublicKey? Orderer { get; init; }
+
     /// <summary>The most clients that it may have. The default is 10,000.</summary>
     public int ClientsMax { get; init; } = EntriesByDefault;
 
@@ -36,6 +39,11 @@ public sealed record Organisation(string Name, IReadOnlyList<PublicKey> Admins, 
 
     internal IEnumerable<string> AdminNames =>
         Admins.Select((_, place) => place == 0 ? $"admin@{Name}" : $"admin{place + 1}@{Name}");
+
+    internal string OrdererName => $"witness-orderer@{Name}";
+
+    /// <summary>The keys that its entry gives a name.</summary>
+    internal IEnumerable<PublicKey> Keys => Orderer is { } orderer ? Admins.Append(orderer) : Admins;
 
     internal bool Covers(string pattern) => Topics.Any(owned => TopicPatterns.Covers(owned, pattern));
 }

@@ -11,6 +11,7 @@ internal sealed class Ownership
 
     private readonly Dictionary<string, Organisation> _named;
     private readonly Dictionary<PublicKey, ClientEntry> _admins = [];
+    private readonly Dictionary<PublicKey, ClientEntry> _orderers = [];
 
     public Ownership(IReadOnlyList<Organisation> organisations)
     {
@@ -22,6 +23,11 @@ internal sealed class Ownership
             {
                 _admins[key] = new ClientEntry(name, key) { Organisation = one.Name, MessagesPerSecond = ChangesPerSecond };
             }
+
+            if (one.Orderer is { } orderer)
+            {
+                _orderers[orderer] = new ClientEntry(one.OrdererName, orderer) { Organisation = one.Name };
+            }
         }
     }
 
@@ -32,6 +38,16 @@ internal sealed class Ownership
     public byte[] Bytes { get; }
 
     public IReadOnlyDictionary<PublicKey, ClientEntry> Admins => _admins;
+
+    /// <summary>The admins and the orderers, which are clients without an entry in the directory.</summary>
+    public IEnumerable<ClientEntry> Clients => _admins.Values.Concat(_orderers.Values);
+
+    public ClientEntry? ClientOf(PublicKey key) => _admins.GetValueOrDefault(key) ?? OrdererOf(key);
+
+    public ClientEntry? OrdererOf(PublicKey key) => _orderers.GetValueOrDefault(key);
+
+    public PublicKey? OrdererNamed(string name) =>
+        _orderers.Count > 0 && Named(DirectoryNames.OrganisationOf(name)) is { } home && home.OrdererName == name ? home.Orderer : null;
 
     public bool IsSame(Ownership other) => this == other || Bytes.AsSpan().SequenceEqual(other.Bytes);
 

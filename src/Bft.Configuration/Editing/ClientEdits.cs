@@ -153,7 +153,7 @@ internal sealed class ClientEdits(DirectoryEdit edit, EditDraft draft)
         : draft.Organisation.Admins is [var last] && last == client.Key
             ? $"{client.Name} is the last admin of {draft.Organisation.Name}, so that would lock the organisation out. To replace its "
                 + "key, see 'Replace an admin key' in docs/directory.md."
-        : client.Organisation is null || draft.Cluster.Directory.ManagedBy(client.Key) is not null
+        : client.Organisation is null || draft.Cluster.Directory.Ownership.ClientOf(client.Key) is not null
             ? $"{client.Name} is listed in cluster.yaml, so only the witnesses' operators can change it."
         : $"The client {client.Name} does not belong to {draft.Organisation.Name}.");
 }

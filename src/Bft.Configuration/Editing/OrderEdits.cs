@@ -200,9 +200,17 @@ internal sealed class OrderEdits(DirectoryEdit edit, EditDraft draft)
 
     /// <summary>An organisation must not get more of the votes by adding clients.</summary>
     private IEnumerable<string> DefaultOrderers() => draft.Cluster.Directory.Organisations.Count > 1
-        ? draft.Cluster.Directory.Organisations.Select(one => $"{OrdererName}@{one.Name}")
+        ? draft.Cluster.Directory.Organisations.Select(OrdererOf)
         : draft.Cluster.AllClients.Select(client => client.Name).Where(name => name.StartsWith(OrdererName, StringComparison.Ordinal))
-            .DefaultIfEmpty(OrdererName);
+            .DefaultIfEmpty(draft.Organisation.Orderer is null ? OrdererName : draft.Organisation.OrdererName);
+
+    /// <summary>A client with that name comes first, so an admin can replace its orderer without a change of cluster.yaml.</summary>
+    private string OrdererOf(Organisation organisation)
+    {
+        string added = $"{OrdererName}@{organisation.Name}";
+        bool isAdded = draft.FindClient(added) is not null || draft.Cluster.Rules.Clients.ClientWithName(added) is not null;
+        return isAdded || organisation.Orderer is null ? added : organisation.OrdererName;
+    }
 
     private PublicKey[] KeysOf(IEnumerable<string> names)
     {

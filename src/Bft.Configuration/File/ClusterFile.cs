@@ -69,7 +69,7 @@ public sealed class ClusterFile
     /// <summary>The directory as far as it is known. A file that has just been loaded knows only its organisations.</summary>
     public ClusterDirectory Directory { get; private set; } = new(Ownership.None);
 
-    /// <summary>The clients of cluster.yaml, the admins, and the clients of the directory.</summary>
+    /// <summary>The clients of cluster.yaml with its admins and orderers, and the clients of the directory.</summary>
     public IEnumerable<ClientEntry> AllClients => Rules.Clients.All;
 
     /// <summary>What the file, the committee and the directory say together. Every question here is passed on to it.</summary>

@@ -102,9 +102,14 @@ internal sealed class ClusterRules
 
         // D2: a former admin's acceptance grants nothing, but its refusal stays.
         EntryId id = new(EntryKind.Acceptance, OwnerAcceptance.NameOf(owner, home));
-        return Directory.ClosedAs(id) is OwnerAcceptance { IsAccepted: false }
-            ? false
-            : (Directory.EntriesOf(home)?.Find(id.Kind, id.Name) as OwnerAcceptance)?.IsAccepted;
+        if (Directory.ClosedAs(id) is OwnerAcceptance { IsAccepted: false })
+        {
+            return false;
+        }
+
+        // An organisation that names its orderer in cluster.yaml has agreed to the other organisations there.
+        return (Directory.EntriesOf(home)?.Find(id.Kind, id.Name) as OwnerAcceptance)?.IsAccepted
+            ?? (Directory.Ownership.OrdererOf(orderer) is null ? null : true);
     }
 
     /// <summary>U2: tells whether a key may say how far a consumer is done.</summary>

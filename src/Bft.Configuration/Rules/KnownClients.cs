@@ -5,8 +5,8 @@ namespace Bft.Configuration;
 /// <summary>D5: the names and keys of all clients. A client of cluster.yaml wins over one of the directory.</summary>
 internal sealed class KnownClients(ClusterFile file, ClusterDirectory directory)
 {
-    /// <summary>The clients of cluster.yaml, the admins, and the clients of the directory.</summary>
-    public IEnumerable<ClientEntry> All => file.Clients.Concat(directory.Ownership.Admins.Values).Select(client => client.Key)
+    /// <summary>The clients of cluster.yaml with its admins and orderers, and the clients of the directory.</summary>
+    public IEnumerable<ClientEntry> All => file.Clients.Concat(directory.Ownership.Clients).Select(client => client.Key)
         .Concat(directory.Clients.Select(client => client.Key)).Distinct().Select(ClientOf).OfType<ClientEntry>();
 
     /// <summary>Returns the client with this public key, or null if there is none.</summary>

@@ -137,7 +137,9 @@ internal sealed class DirectoryKeeper : IDirectoryView
         Organisations > 0 && (!_cluster().MayPublish(header.Topic, header.Publisher) || _cluster().Directory.IsClosed(header));
 
     public string? OrganisationOf(PublicKey key) =>
-        _cluster().Directory.RegistrationOf(key)?.Name is { } name ? DirectoryNames.OrganisationOf(name) : null;
+        (_cluster().Directory.Ownership.OrdererOf(key)?.Name ?? _cluster().Directory.RegistrationOf(key)?.Name) is { } name
+            ? DirectoryNames.OrganisationOf(name)
+            : null;
 
     public bool HasNamed(string organisation, PublicKey key) =>
 #if PLANTED

@@ -15,7 +15,7 @@ public sealed class ComposeTests : IDisposable
     public void Dispose() => _image.Dispose();
 
     [ProgramFact("docker-compose", "setpriv")]
-    public async Task The_trial_makes_its_keys_once_and_serves_the_gateway_and_the_dashboard_on_loopback()
+    public async Task The_trial_makes_its_keys_once_and_serves_an_order_the_gateway_and_the_dashboard_on_loopback()
     {
         int[] ports = FreePorts.Take(4);
         string file = Path.Combine(Repository.Root, "deploy", "container", "compose.yaml");
@@ -55,6 +55,8 @@ public sealed class ComposeTests : IDisposable
         string read = await Child.ReadAsync(
             _image.Bft("subscribe", "-c", clusterFile, "-i", "client", "rates", "--count=1", "--raw"));
         Assert.Equal("1.08", read.Trim());
+        await Child.RunAsync(_image.Bft("topic", "add", "-c", clusterFile, "bids", "--ordered"));
+        await Child.RunAsync(_image.Bft("publish", "-c", clusterFile, "-i", "client", "bids", "--ordered", "the first bid"));
         string page = await http.GetStringAsync(new Uri($"http://127.0.0.1:{ports[2]}/"));
         Assert.Contains("<html", page, StringComparison.Ordinal);
         await Task.WhenAll(servers.Values.Select(Image.StopAsync));

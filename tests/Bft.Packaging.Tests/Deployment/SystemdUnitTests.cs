@@ -26,6 +26,16 @@ public sealed class SystemdUnitTests
         Assert.DoesNotContain(folder, Read("bft-witness")["StateDirectory"]);
     }
 
+    [Fact]
+    public void The_witness_starts_the_orderer_on_a_host_that_has_its_key()
+    {
+        ILookup<string, string> orderer = Read("bft-orderer");
+        string key = Assert.Single(orderer["ConditionPathExists"]);
+
+        Assert.Contains("bft-orderer.service", Read("bft-witness")["Wants"]);
+        Assert.Contains($" --identity {key} ", Assert.Single(orderer["ExecStart"]), StringComparison.Ordinal);
+    }
+
     private static ILookup<string, string> Read(string name) => Repository.Text($"deploy/{name}.service").Split('\n')
         .Select(line => line.Split('=', 2)).ToLookup(parts => parts[0], parts => parts[^1]);
 }
