@@ -70,29 +70,22 @@ internal static class ExportCommand
         await using MissingTopic missing = new(session, connection, topic);
         await missing.WaitAsync();
         options = await StartOptions.WithPositionsAsync(session, connection, topic, options);
-        bool hasSkipped = false;
-        if (!options.Ordered && !session.Get(NoOrder) && !session.Get(NoHeads) && StartOptions.GivenIn(session) is null
-            && await HasWorkingOrderAsync(session, connection, topic))
-        {
-            options = options with { Ordered = true, OnSkipped = _ => hasSkipped = true };
-        }
-
         TopicExport run = new(connection.Client) { IncludesHeads = !session.Get(NoHeads) };
         try
         {
             // Opening a named pipe waits for its reader, and cannot be cancelled.
             using PendingFile? file = isPiped ? null : await Task.Run(() => new PendingFile(path)).WaitAsync(session.Interrupted);
             await WriteAsync(session, connection, run, topic, options, file?.Stream ?? new BufferedStream(StandardOutput.Open(), 64 * 1024));
-            CommandException.ThrowIf(
-                hasSkipped && run.WhyNoHeads is not null,
-                "the export lacks messages whose positions in the order are deleted. Use --no-order to get all messages, or --ordered "
-                    + "for those with a position.",
-                ExitCode.Invalid);
             file?.Complete();
         }
         catch (Exception error) when (error is not ClosedOutputException && FileProblem.Is(error))
         {
             throw FileProblem.Of("write the export", path, error);
+        }
+
+        if (run.WhyNoOrder is { } whyNoOrder)
+        {
+            Session.Warn($"warning: the export does not prove the topic's order. {whyNoOrder}");
         }
 
         if (run.WhyNoHeads is { } why)
@@ -119,35 +112,11 @@ internal static class ExportCommand
             Messages: run.Messages,
             Batches: run.Batches,
             Bytes: run.Bytes,
-            Ordered: options.Ordered,
+            Ordered: run.IsOrdered,
             Complete: run.Unconfirmed.Count == 0,
             Verdict: ExportSummary.NameOf(verdict.Kind),
             Reasons: verdict.Reasons.Select(reason => reason.Code),
             CompletenessProven: verdict.Kind == VerdictKind.Whole));
-    }
-
-    /// <summary>An export that has not asked for the order does not wait for a stalled one.</summary>
-    private static async Task<bool> HasWorkingOrderAsync(Session session, Connection connection, Topic topic)
-    {
-        // The saved copy of the directory may still name an order that has ended.
-        if (!connection.MayBeTrue(cluster => cluster.OrderOf(topic) is not null) || connection.Cluster.OrderOf(topic) is null
-            || (await connection.Client.Directory.RefreshAsync(session.Interrupted)).OrderOf(topic) is null)
-        {
-            if (connection.Cluster.Directory.Promises.OrderOf(topic.Name) is not null)
-            {
-                Session.Warn("warning: the export does not prove the topic's promised order, because that is no longer in the directory.");
-            }
-
-            return false;
-        }
-
-        OrderStatus status = await connection.Client.Orders.GetStatusAsync(topic.Name, session.Interrupted);
-        if (status.WhyStalled is { } reason)
-        {
-            Session.Warn($"warning: the export does not prove the topic's order, because that is stalled. {reason}");
-        }
-
-        return status.WhyStalled is null;
     }
 
     private static async Task WriteAsync(Session session, Connection connection, TopicExport run, Topic topic, SubscriptionOptions options, Stream output)

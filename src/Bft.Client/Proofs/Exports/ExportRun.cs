@@ -33,6 +33,10 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
     private readonly Cursor _next = new(topic);
     private readonly Dictionary<StreamId, Sequence> _starts = []; // of closed streams; bound: the first heads' streams
     private readonly ConcurrentQueue<SlotsSkipped> _gaps = new(); // bound: the topic's streams, and retention's passes
+    private bool _hasSkipped;
+
+    /// <summary>Whether the caller has asked for all messages and not for the order, so that only heads can excuse a skipped position.</summary>
+    public bool IsOrderImplied { get; init; }
 
     /// <summary>Writes the export, and returns the facts by which a verifier will judge it.</summary>
     /// <exception cref="ExportGapException">Batches were deleted behind others that are written.</exception>
@@ -59,6 +63,14 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
                 "some positions in the middle of its order are deleted or lost, and no heads account for that. Use --no-order to get all messages.");
         }
 
+        if (heads is null && IsOrderImplied && _hasSkipped)
+        {
+            throw new OrderException(
+                topic,
+                "the export lacks messages whose positions in the order are deleted. Use --no-order to get all messages, or --ordered "
+                    + "for those with a position.");
+        }
+
         Committee chain = host.Committee;
         writer.WriteChain(chain);
         ExportCompleteness? proven = heads is null ? null : Write(heads, chain);
@@ -74,7 +86,7 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
             // Heads confirm a batch of an earlier epoch only as their tip, so the file must catch up with them.
             if (Lacks(heads) || UnconfirmedBy(heads).Any(stream => stream.Epoch.Value < heads.Committee.Epoch.Value))
             {
-                await ReadAsync(options.Ordered
+                await ReadAsync(options.DemandsOrder
                     ? options with { StartAtPosition = new OrderPosition(writer.NextPosition ?? 0) }
                     : options with { StartAt = _next.Copy() }).ConfigureAwait(false);
             }
@@ -144,6 +156,7 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
 
         while (_gaps.TryDequeue(out SlotsSkipped? gap))
         {
+            _hasSkipped = true;
             if (gap.Floor > _next.PositionOf(gap.Stream).Next)
             {
                 _next.Set(gap.Stream, new CursorPosition(gap.Floor));

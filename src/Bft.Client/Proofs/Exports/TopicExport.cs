@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
@@ -25,6 +26,12 @@ public sealed class TopicExport(BftClient client)
     /// <summary>Sentences that say why an export of a whole topic could get no heads, or null.</summary>
     public string? WhyNoHeads { get; private set; }
 
+    /// <summary>Whether the export reads the topic in its order, and proves each position.</summary>
+    public bool IsOrdered { get; private set; }
+
+    /// <summary>Sentences that say why an export of a whole topic could not follow the topic's order, or null.</summary>
+    public string? WhyNoOrder { get; private set; }
+
     /// <summary>The number of messages that are written.</summary>
     public long Messages { get; private set; }
 
@@ -44,10 +51,15 @@ public sealed class TopicExport(BftClient client)
     public IReadOnlyList<UnconfirmedTip> Unconfirmed { get; private set; } = [];
 
     /// <summary>Writes the export. If this fails, the output counts as truncated.</summary>
+    /// <remarks>
+    /// An export of a whole topic with heads proves the topic's order, if it has one. While that is stalled, the export has all
+    /// messages without their positions, and its <see cref="Verdict"/> is partial.
+    /// </remarks>
     /// <param name="topic">The topic.</param>
     /// <param name="output">The caller keeps it, and closes it.</param>
     /// <param name="start">Where to start, such as <see cref="SubscriptionOptions.Since"/>. The default is the earliest message.
-    /// With <see cref="SubscriptionOptions.Ordered"/>, the export proves the topic's order.</param>
+    /// <see cref="SubscriptionOptions.Ordered"/> demands the order and waits for it, and <see cref="SubscriptionOptions.IgnoreOrder"/>
+    /// leaves it out.</param>
     /// <param name="cancellationToken">Ends the export.</param>
     /// <exception cref="SubscriptionException">The topic cannot be read to its end, or retention has made a gap meanwhile.</exception>
     public async Task WriteAsync(string topic, Stream output, SubscriptionOptions? start = null, CancellationToken cancellationToken = default)
@@ -58,15 +70,55 @@ public sealed class TopicExport(BftClient client)
         await _client.RequireReadableAsync(name, cancellationToken).ConfigureAwait(false);
         bool withHeads = IncludesHeads
             && start is { From: StartFrom.Earliest, StartAt: null, StartAtPosition: null, Tail: null, Since: null, Until: null, CursorName: null };
+        bool isOrderImplied = withHeads && start is { Ordered: false, IgnoreOrder: false, KnownEnd: null }
+            && await HasWorkingOrderAsync(name, cancellationToken).ConfigureAwait(false);
+        IsOrdered = isOrderImplied || start.DemandsOrder;
         ExportWriter writer = new(output, _client.Cluster.Committee.Cluster, name);
         Host host = new(this, name, writer, output, cancellationToken);
-        ExportRun run = new(host, writer, name);
-        SubscriptionOptions options = start with { UntilEnd = start.Until is null, OnSkipped = (gap => OnSkipped(name, gap)) + start.OnSkipped };
+        ExportRun run = new(host, writer, name) { IsOrderImplied = isOrderImplied };
+        SubscriptionOptions options = start with
+        {
+            Ordered = IsOrdered,
+            UntilEnd = start.Until is null,
+            OnSkipped = (gap => OnSkipped(name, gap)) + start.OnSkipped,
+        };
         ExportFacts facts = await run.RunAsync(options, withHeads).ConfigureAwait(false);
         Verdict = facts.Judge(_client.Cluster);
         if (withHeads && Verdict.Reasons.Contains(PartialReason.NoHeads))
         {
             WhyNoHeads = host.Failure ?? "The witnesses' heads do not match the batches that they serve. Try again later.";
+        }
+    }
+
+    /// <summary>An export that has not asked for the order does not wait for a stalled one, but it does wait for the witnesses.</summary>
+    private Task<bool> HasWorkingOrderAsync(Topic topic, CancellationToken cancellationToken) => _client.UntilAnsweredAsync(
+        async token =>
+        {
+            ClusterFile cluster = await ReadDirectoryAsync(token).ConfigureAwait(false);
+            if (cluster.OrderOf(topic) is null)
+            {
+                bool isPromised = cluster.Directory.Promises.OrderOf(topic.Name) is not null;
+                WhyNoOrder = isPromised ? "Its promised order is no longer in the directory." : null;
+                return false;
+            }
+
+            OrderStatus status = await _client.Orders.GetStatusAsync(topic.Name, token).ConfigureAwait(false);
+            WhyNoOrder = status.WhyStalled is { } reason ? $"The order is stalled. {reason}" : null;
+            return WhyNoOrder is null;
+        },
+        cancellationToken);
+
+    /// <summary>The saved copy may lack an order that has begun, or name one that has ended.</summary>
+    private async Task<ClusterFile> ReadDirectoryAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return _client.HasDirectory() ? await _client.Directory.RefreshAsync(cancellationToken).ConfigureAwait(false) : _client.Cluster;
+        }
+        catch (TooFewAnswersException)
+        {
+            // A plain topic can be exported without a quorum, and heads would still show an order that the copy lacks.
+            return _client.Cluster;
         }
     }
 
