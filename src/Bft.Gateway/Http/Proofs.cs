@@ -82,7 +82,7 @@ internal sealed class Proofs(
 
     private async Task SendFeedAsync(HttpContext http, Topic topic, User? user)
     {
-        http.Request.Allow("cursor");
+        http.Request.Allow("cursor", "no-order");
         Cursor from = CursorOf(topic, http.Request.Text("cursor") ?? Encoding.UTF8.GetString(await bodies.ReadBrieflyAsync(http.Request)));
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, lifetime.Stopping);
         http.Response.ContentType = ContentType;
@@ -90,7 +90,9 @@ internal sealed class Proofs(
         monitoring.CountConnection(1);
         try
         {
-            Task feed = _relay.WriteFeedAsync(from, http.Response.Body, over.Token);
+            Task feed = http.Request.Flag("no-order")
+                ? _relay.WriteFeedWithoutOrderAsync(from, http.Response.Body, over.Token)
+                : _relay.WriteFeedAsync(from, http.Response.Body, over.Token);
             while (!feed.IsCompleted && (user is null || access.Renew(user)?.MayReadWhole(topic.Name) == true))
             {
                 await feed.WaitAsync(TimeSpan.FromSeconds(1), time, CancellationToken.None)

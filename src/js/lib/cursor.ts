@@ -3,6 +3,7 @@ import type { Chain } from './chain.js';
 import type { Cluster } from './cluster.js';
 import { BftError, check, reasonOf } from './errors.js';
 import { Losses } from './losses.js';
+import { OrderProgress } from './progress.js';
 import { Reader } from './reader.js';
 
 const cursorTag = tag('bft.jscursor');
@@ -33,6 +34,8 @@ export class Cursor {
   /** How many of the chain's restores the application has seen. */
   restoresReported = 0;
   chain: Chain;
+  /** It is set, for good, once the witnesses' heads have shown that the topic has an order. */
+  order: OrderProgress | undefined;
 
   constructor(private readonly cluster: Cluster, readonly topic: string) {
     this.chain = cluster.chain;
@@ -60,6 +63,7 @@ export class Cursor {
       cursor.restoresReported = reader.u32();
       reader.require(cursor.restoresReported <= cursor.chain.restores.length, 'its chain lacks a restore');
       for (let left = reader.u32(); left > 0; left--) cursor.losses.set(reader.id(), Losses.read(reader));
+      if (reader.left > 0) cursor.order = OrderProgress.read(reader);
       reader.end();
     } catch (cause) {
       throw new BftError('settings', `The cursor cannot be used. ${reasonOf(cause)}`, { cause });
@@ -74,7 +78,7 @@ export class Cursor {
     return base64url(withChecksum(concat([
       cursorTag, this.cluster.idBytes, topicBytes(this.topic), u32(this.chain.bytes.length), this.chain.bytes,
       u64(this.purgeCounter), u32(this.streams.size), ...streams,
-      u32(this.restoresReported), u32(this.losses.size), ...losses,
+      u32(this.restoresReported), u32(this.losses.size), ...losses, this.order?.encode() ?? [],
     ])));
   }
 
@@ -82,7 +86,10 @@ export class Cursor {
     return this.streams.get(stream)?.next ?? 0n;
   }
 
+  /** The order stands in the list like a stream whose slots are its positions. */
   forRelay(): string {
-    return base64url(concat([...this.streams].flatMap(([stream, { next }]) => [fromHex(stream), u64(next)])));
+    const streams = [...this.streams].flatMap(([stream, { next }]) => [fromHex(stream), u64(next)]);
+    const { order } = this;
+    return base64url(concat(order?.mark ? [...streams, fromHex(order.mark.order), u64(order.resumeAt)] : streams));
   }
 }

@@ -15,47 +15,93 @@ export interface ExportedOrder extends Order {
   missingBatches: number;
 }
 
-/** O10: follows the cuts of one export, and gives its batches their positions. */
+/** What the next cut is compared with. A feed's cursor keeps it from one connection to the next. */
+export interface CutMark {
+  order: string;
+  height: bigint;
+  digest: string;
+  first: bigint;
+  end: bigint;
+  /** The orderers that have signed the cut, and the number of charters before theirs. */
+  orderers: string[];
+  charter: number;
+  /** The digest of the cut that has named those orderers, or else the order's id. */
+  handover: string;
+  /** A height was skipped on the way here. */
+  lacksCut: boolean;
+  /** Former orderers have signed cuts to which no digests lead from a cut of the last ones. */
+  restsOnFormerOrderers: boolean;
+}
+
+function handoverOf({ order, replacements }: OrderProof, charter: number): string | undefined {
+  return charter === 0 ? order.id : replacements[charter - 1]?.digest;
+}
+
+/** O10: follows the cuts of one export or one connection, and gives the batches their positions. */
 export class Cuts {
-  private proof: OrderProof | undefined;
+  proof: OrderProof | undefined;
+  mark: CutMark | undefined;
   private positions: { firstBatch: number; lastBatch: number } | undefined;
   private firstCharter = 0;
-  private lacksCut = false;
-  /** Former orderers have signed cuts to which no digests lead from a cut of the last ones. */
-  restsOnFormerOrderers = false;
+
+  /** `resumed` is the last cut of an earlier connection. */
+  constructor(private readonly resumed?: CutMark) {}
+
+  get restsOnFormerOrderers(): boolean {
+    return this.mark?.restsOnFormerOrderers === true;
+  }
 
   async add(cluster: Cluster, topic: string, reader: Reader, batchesBefore: number): Promise<void> {
     check(this.proof || batchesBefore === 0, 'order', 'The export has batches before the first proof of its order.');
     const proof = await readOrderProof(cluster, topic, reader, this.proof);
     reader.end();
-    if (this.proof) {
-      let last = this.proof.cut;
-      const between = proof.replacements.slice(last.votes.charter).filter(cut => cut.digest !== last.digest);
-      for (const cut of [...between, proof.cut]) {
-        this.follow(last, cut);
-        last = cut;
-      }
+    if (!this.proof) this.firstCharter = proof.order.replacements;
+    if (this.proof || this.resumed?.order !== proof.order.id) {
+      this.advance(proof);
     } else {
-      this.firstCharter = proof.order.replacements;
+      this.resume(proof, this.resumed);
     }
+  }
+
+  private resume(proof: OrderProof, mark: CutMark): void {
+    // The relay knows only the reader's position, at which several cuts without slots can stand.
+    if (proof.cut.runs.length === 0 && proof.cut.height < mark.height) return;
+    check(handoverOf(proof, mark.charter) === mark.handover, 'order', 'The relay goes back to former orderers.');
+    this.mark = mark;
+    if (proof.cut.digest === mark.digest) this.proof = proof;
+    else this.advance(proof);
+  }
+
+  private advance(proof: OrderProof): void {
+    const last = this.mark;
+    const between = last ? proof.replacements.slice(last.charter).filter(cut => cut.digest !== last.digest) : [];
+    for (const cut of [...between, proof.cut]) this.follow(proof, cut);
     this.proof = proof;
   }
 
-  private follow(last: Cut, cut: Cut): void {
-    const isNext = cut.height === last.height + 1n;
-    const follows = isNext
-      ? cut.previous === last.digest && cut.first === last.end
-      : cut.height > last.height && cut.first >= last.end;
-    check(follows, 'order', 'A cut of the order does not follow the one before it.');
-    if (!isNext) this.lacksCut = true;
-    if (this.lacksCut && cut.votes.charter > last.votes.charter) this.restsOnFormerOrderers = true;
+  private follow(proof: OrderProof, { height, digest, previous, first, end, votes: { charter } }: Cut): void {
+    const last = this.mark;
+    let { lacksCut = false, restsOnFormerOrderers = false } = last ?? {};
+    if (last) {
+      const isNext = height === last.height + 1n;
+      const follows = isNext
+        ? previous === last.digest && first === last.end
+        : height > last.height && first >= last.end;
+      check(follows, 'order', 'A cut of the order does not follow the one before it.');
+      if (!isNext) lacksCut = true;
+      if (lacksCut && charter > last.charter) restsOnFormerOrderers = true;
+    }
+    this.mark = {
+      order: proof.order.id, height, digest, first, end, charter, lacksCut, restsOnFormerOrderers,
+      orderers: proof.charters[charter]!, handover: handoverOf(proof, charter)!,
+    };
   }
 
   place(batch: Batch, statement: Statement): void {
     if (!this.proof) return;
     const position = positionIn(this.proof, statement);
     check(position > (this.positions?.lastBatch ?? -1), 'order',
-      `The export has ${slotName(batch.stream, batch.sequence)} later than the order has it.`);
+      `The order has ${slotName(batch.stream, batch.sequence)} earlier than it comes here.`);
     this.positions = { firstBatch: this.positions?.firstBatch ?? position, lastBatch: position };
     batch.order = this.proof.order;
     batch.orderPosition = position;

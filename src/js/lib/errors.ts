@@ -1,7 +1,8 @@
 /** README.md explains each code. */
 export type ErrorCode =
   | 'settings' | 'unsupported' | 'malformed' | 'truncated' | 'too-large' | 'wrong-cluster' | 'altered' | 'fork'
-  | 'gap' | 'order' | 'incomplete' | 'unexpected' | 'relay' | 'stalled' | 'stale' | 'unconfirmed' | 'lost';
+  | 'gap' | 'order' | 'incomplete' | 'unexpected' | 'relay' | 'stalled' | 'stale' | 'unconfirmed' | 'lost'
+  | 'no-order' | 'order-stalled';
 
 /** Every refusal of this package. Programs can rely on the code, but not on the wording. */
 export class BftError extends Error {

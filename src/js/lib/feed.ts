@@ -7,6 +7,7 @@ import type { Cursor, Position } from './cursor.js';
 import { check } from './errors.js';
 import { noOrder } from './head.js';
 import { Losses, max, min, type Span } from './losses.js';
+import type { FeedOrder, Placed, SkippedEvent } from './positions.js';
 import type { VerifiedRecord } from './records.js';
 import { lacksFrom, type Round } from './round.js';
 import { type Link, slotName, type Statement } from './statement.js';
@@ -20,6 +21,7 @@ const messageOverhead = 128;
 export type FeedEvent =
   | BatchEvent
   | { kind: 'deleted' } & Slots
+  | SkippedEvent
   | { kind: 'purged'; counter: bigint }
   | { kind: 'restored'; epoch: number }
   | { kind: 'lost'; stream: string; first: bigint; last: bigint }
@@ -33,19 +35,25 @@ export type FeedEvent =
     appendOnly: AppendOnly | undefined;
   };
 
-interface Waiting {
+interface WaitingBatch {
   batch: Batch;
   statement: Statement;
+  placed?: Placed;
 }
 
-function costOf({ statement }: Waiting): number {
-  return batchOverhead + statement.bodyLength + messageOverhead * statement.messageCount;
+/** A cut waits in line with the batches, because it too moves the cursor. */
+type Waiting = WaitingBatch | { batch?: undefined; placed: Placed };
+
+function costOf(waiting: Waiting): number {
+  if (!waiting.batch) return batchOverhead + waiting.placed.bytes;
+  return batchOverhead + waiting.statement.bodyLength + messageOverhead * waiting.statement.messageCount;
 }
 
 /**
  * Applies the verified records of one connection to a cursor (R2). The cursor moves right before each event, so a
  * saved one never skips an event that the application has not seen. A batch waits until f + 1 heads reach its slot
- * (H2), because a publisher and one witness can make a certificate that no other reader will ever get.
+ * (H2), because a publisher and one witness can make a certificate that no other reader will ever get. In an
+ * order, all that follows a waiting batch waits too.
  */
 export class Feed {
   private readonly deletions: Deletions;
@@ -59,15 +67,21 @@ export class Feed {
   /** The same for a lost batch that no restore explains. */
   lost: string | undefined;
 
-  constructor(private readonly cursor: Cursor, private readonly isExpected: PublisherFilter) {
+  /** The topic has got an order during this connection, so the relay must begin again from the cursor. */
+  isOutdated = false;
+
+  constructor(
+    private readonly cursor: Cursor, private readonly isExpected: PublisherFilter, private readonly order: FeedOrder,
+  ) {
     this.deletions = new Deletions(cursor.purgeCounter);
   }
 
+  /** `order` must have verified a record of the order before. */
   *add(record: VerifiedRecord): Generator<FeedEvent, void> {
     check(!['contents', 'omitted', 'end'].includes(record.kind), 'malformed', 'The feed has the end of an export.');
-    check(record.kind !== 'order', 'malformed', 'The feed has a proof of an order, which only exports have.');
     yield* this.reportRestores();
-    if (record.kind === 'batch') yield* this.offer(record);
+    if (record.kind === 'order' && this.order.latest) yield* this.offer({ placed: this.order.latest });
+    if (record.kind === 'batch') yield* this.offer({ ...record, placed: this.order.place(record) });
     // A thief of retired keys could declare everything deleted or complete, so only the latest committee counts.
     if (record.kind === 'round' && record.round.epoch === this.cursor.chain.epoch) yield* this.addRound(record.round);
   }
@@ -81,18 +95,29 @@ export class Feed {
   }
 
   private *offer(next: Waiting): Generator<FeedEvent, void> {
-    const { batch, statement } = next;
-    if (!this.mustWait(next)) return yield* this.addBatch(batch, statement);
+    const { batch } = next;
+    if (!this.mustWait(next)) {
+      if (next.batch) yield* this.addBatch(next);
+      else this.order.enter(next.placed, this.presentRound, this.deletions);
+      return;
+    }
     // The cluster's limits may allow a batch that is larger than the bound, so a single one always fits.
     check(this.waitingBytes <= waitingBytesMax, 'too-large', 'The relay sends too many batches that no heads name.');
     this.waiting.push(next);
     this.waitingBytes += costOf(next);
-    if (!this.waitsFrom.has(batch.stream)) this.waitsFrom.set(batch.stream, batch.sequence);
+    if (batch && !this.waitsFrom.has(batch.stream)) this.waitsFrom.set(batch.stream, batch.sequence);
   }
 
-  private mustWait({ batch: { stream, sequence, counter }, statement: { link } }: Waiting): boolean {
+  private get presentRound(): Round | undefined {
+    return this.latestRound?.epoch === this.cursor.chain.epoch ? this.latestRound : undefined;
+  }
+
+  private mustWait(next: Waiting): boolean {
+    const round = this.presentRound;
+    if (next.placed && (this.waiting.length > 0 || !this.order.canJudge(round))) return true;
+    if (!next.batch) return false;
+    const { batch: { stream, sequence, counter }, statement: { link } } = next;
     if (this.deletions.isPurged(counter)) return false;
-    const round = this.latestRound?.epoch === this.cursor.chain.epoch ? this.latestRound : undefined;
     if (sequence >= (round?.streams.get(stream)?.namedEnd ?? 0n) || this.waitsFrom.has(stream)) return true;
     return link !== undefined && this.dueBefore(link, counter) > (this.waitsFrom.get(link.stream) ?? Infinity);
   }
@@ -105,13 +130,15 @@ export class Feed {
     for (const next of waiting) yield* this.offer(next);
   }
 
-  private *addBatch(batch: Batch, { incarnation: { counter }, link, previous }: Statement): Generator<FeedEvent, void> {
+  private *addBatch({ batch, statement, placed }: WaitingBatch): Generator<FeedEvent, void> {
+    const { incarnation: { counter }, link, previous } = statement;
     const { cursor, deletions } = this;
     const { stream, sequence, digest, epoch } = batch;
     const next = cursor.next(stream);
     // An honest relay may still have a batch whose deletion is already reported (X6).
     if (deletions.isPurged(counter) || (sequence < next && sequence < deletions.floor(stream))) return;
     check(sequence >= next, 'order', `The relay repeated ${slotName(stream, sequence)}.`);
+    yield* this.order.moveTo(batch, placed, this.presentRound, deletions);
     if (link && !deletions.isPurged(link.incarnation.counter)) {
       yield* this.skipTo(link.stream, this.dueBefore(link, counter));
     }
@@ -120,6 +147,7 @@ export class Feed {
     check(last === undefined || last === previous, 'fork',
       `Another batch than the delivered one comes before ${slotName(stream, sequence)}.`);
     cursor.streams.set(stream, { counter, next: sequence + 1n, digest, epoch });
+    this.order.onDelivered(batch);
     yield batchEvent(batch, this.isExpected);
   }
 
@@ -143,6 +171,11 @@ export class Feed {
 
   private *addRound(round: Round): Generator<FeedEvent, void> {
     const { cursor, deletions } = this;
+    const wasPlain = this.latestRound !== undefined && !this.order.latest;
+    if (this.order.learnsFrom(round) && wasPlain) {
+      this.isOutdated = true;
+      return;
+    }
     this.latestRound = round;
     deletions.add(round);
     if (deletions.purgeCounter > cursor.purgeCounter) {
@@ -156,6 +189,7 @@ export class Feed {
     }
     yield* this.offerWaiting();
     yield* this.reportLosses(round);
+    this.order.watch(round, deletions);
     if (!round.complete) return;
     // The relay has sent such a batch, so it has left out nothing.
     if ([...this.waitsFrom].some(([stream, first]) => first < (round.streams.get(stream)?.end ?? 0n))) return;
@@ -179,18 +213,24 @@ export class Feed {
     const { cursor: { chain, topic }, deletions } = this;
     const deleted = [...deletions.floors.keys()];
     const deletedAfter = ageThatAllows(chain, round, deletions, deleted);
+    const { order } = this.cursor;
+    const lacksOrder = order ? order.hasUnplaced : this.cursor.streams.size > 0;
     return judge({
       source: 'feed', topic, asOf, deletedAfter, isRestored: chain.restores.length > 0,
-      existedBy: new Date(deletions.shownAt),
+      existedBy: new Date(deletions.shownAt), orderers: this.order.orderers(),
       applies: {
         disputed, purged: deletions.purgeCounter > 0n, deleted: deleted.length > 0 && deletedAfter === undefined,
-        'no-order': this.cursor.streams.size > 0 && round.order !== noOrder,
+        'no-order': lacksOrder && round.order !== noOrder,
+        'other-orders': order?.mark && round.order !== order.mark.order,
+        'former-orderers': order?.mark?.restsOnFormerOrderers,
       },
     });
   }
 
   /** A relay could release a new batch with new heads, leave out another, and then call older heads complete. */
   private isAheadOf(round: Round): boolean {
+    // The positions show what is left out. They lag behind the heads, so in a busy order only older heads are complete.
+    if (this.order.isFollowed) return false;
     return this.cursor.streams.entries().some(([stream, { counter, next, digest }]) =>
       digest !== undefined && !this.cursor.chain.isClosed(counter)
       && next > max(round.streams.get(stream)?.namedEnd ?? 0n, this.deletions.floor(stream)));

@@ -10,6 +10,7 @@ export const entryBytes = 96;
 export const headBytesMax = 189 + 2 + 255 + 64;
 export const forEver = 2n ** 64n - 1n;
 export const noOrder = '0'.repeat(64);
+export const severalOrders = 'f'.repeat(64);
 const headTag = tag('bft.head', 2);
 const version1Tag = tag('bft.head');
 const year10000 = 253_402_300_800_000;
@@ -25,7 +26,7 @@ export interface Head {
   promisedAge: bigint;
   streamCount: number;
   root: string;
-  /** The id of the topic's only order, `noOrder`, or all ones for several (O12). Version 1 does not say. */
+  /** The id of the topic's only order, `noOrder` or `severalOrders` (O12). Version 1 does not say. */
   order: string | undefined;
   /** Each body below a floor is at least so many seconds old. */
   deletedAge: bigint;

@@ -78,13 +78,10 @@ async function readVotedCut(reader: Reader, earlierCharters: number) {
   const height = reader.sequence();
   const previous = reader.id();
   const first = reader.sequence();
-  // Only orderers use the purge counter and the frontier.
-  reader.u64();
-  reader.sequence();
-  reader.sequence();
-  reader.u64();
-  reader.sequence();
-  reader.id();
+  const purgeCounter = reader.u64();
+  reader.sequence(); // the frontier's number of streams
+  const frontier = { slots: reader.sequence(), eraStart: reader.u64(), eraSlots: reader.sequence() };
+  reader.id(); // its digest
   const runs = readList(reader, reader.u16(), 0, 512, () => readRun(reader));
   const end = runs.reduce((sum, run) => sum + run.end - run.first, first);
   reader.require(height > 0n && end - first <= 1n << 20n && end < 1n << 53n, 'a cut is beyond the limits');
@@ -96,7 +93,7 @@ async function readVotedCut(reader: Reader, earlierCharters: number) {
   const votes = readVotes(reader, commit);
   check(votes.charter === earlierCharters && votes.height === height && votes.subject === digest
     && /^0+$/.test(votes.anchor), 'altered', "The orderers' votes are not for this cut.");
-  return { height, previous, first, end, runs, next, digest, votes };
+  return { height, previous, first, end, purgeCounter, frontier, runs, next, digest, votes };
 }
 
 async function checkQuorum(order: string, orderers: string[], { signed, signers }: Votes): Promise<void> {

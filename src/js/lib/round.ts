@@ -1,7 +1,7 @@
 import type { Chain } from './chain.js';
 import type { Cluster, Witness } from './cluster.js';
 import { check } from './errors.js';
-import { type Entry, entryBytes, forEver, type Head, readEntry, readHead, streamsMax } from './head.js';
+import { type Entry, entryBytes, forEver, type Head, noOrder, readEntry, readHead, streamsMax } from './head.js';
 import { inGroups, leafHash, Tree } from './merkle.js';
 import { Reader } from './reader.js';
 
@@ -35,6 +35,8 @@ export interface Round {
   promised: Promised | undefined;
   /** What all the heads say about the topic's orders, unless they differ (O12). */
   order: string | undefined;
+  /** The order's id, or `severalOrders`, if f + 1 heads state the same. A correct witness is among them. */
+  credibleOrder: string | undefined;
   streams: Map<string, ListedStream>;
 }
 
@@ -62,6 +64,11 @@ function promiseOf(heads: Head[], faults: number): Promised | undefined {
   if (age === 0n) return undefined;
   const counters = heads.filter(head => head.promisedAge !== 0n).map(head => head.promisedCounter);
   return { fromCounter: ascending(counters)[faults]!, seconds: age === forEver ? Infinity : Number(age) };
+}
+
+function credibleOrderOf(heads: Head[], faults: number): string | undefined {
+  const stated = heads.map(head => head.order).filter(order => order !== undefined && order !== noOrder);
+  return stated.find(order => stated.filter(other => other === order).length > faults);
 }
 
 /** Turns entries and heads into rounds. The list of entries lasts from one head and round to the next. */
@@ -134,6 +141,7 @@ export class RoundReader {
       purgeCounter: credible(heads.map(head => head.purgeCounter), faults),
       promised: promiseOf(heads, faults),
       order: heads.every(({ order }) => order === heads[0]!.order) ? heads[0]!.order : undefined,
+      credibleOrder: credibleOrderOf(heads, faults),
     };
   }
 }

@@ -7,12 +7,15 @@ import { BftError, check } from './errors.js';
 import { Feed, type FeedEvent } from './feed.js';
 import { baseUrl, type HttpOptions, positive, request, topicPath } from './http.js';
 import { Input } from './input.js';
+import { orderCheck } from './order.js';
+import { FeedOrder, type OrderOptions } from './positions.js';
 import { RecordReader } from './records.js';
 import { Watchdog } from './watchdog.js';
+import { count } from './words.js';
 
 const streamsInUrlMax = 64;
 
-export interface SubscribeOptions extends Expectations, HttpOptions {
+export interface SubscribeOptions extends Expectations, OrderOptions, HttpOptions {
   /** The addresses of gateways, which are tried in turn. */
   relays: readonly string[];
   /** What `Subscription.cursor()` returned. The default is the topic's beginning. */
@@ -53,6 +56,8 @@ export class Subscription implements AsyncIterable<SubscriptionEvent> {
     check(this.relays.length > 0, 'settings', 'relays must list at least one address.');
     this.path = topicPath(topic);
     this.isExpected = publisherFilter(options);
+    orderCheck(options.order);
+    check(!(options.ignoreOrder && options.order !== undefined), 'settings', 'Give only one of order and ignoreOrder.');
     this.timeoutMs = positive(options.timeoutMs, 15_000, 'timeoutMs');
     this.headAgeMaxMs = positive(options.headAgeMaxMs, 60_000, 'headAgeMaxMs');
     this.bytesPerSecondMin = positive(options.bytesPerSecondMin, 16_384, 'bytesPerSecondMin');
@@ -100,12 +105,17 @@ export class Subscription implements AsyncIterable<SubscriptionEvent> {
   }
 
   private connect(relay: string, signal: AbortSignal): Input {
-    const { headers } = this.options;
+    const { headers, ignoreOrder } = this.options;
     const cursor = this.position.forRelay();
-    if (this.position.streams.size > streamsInUrlMax) {
-      return new Input(request(`${relay}/proofs/${this.path}`, { method: 'POST', body: cursor, headers, signal }));
+    const isLong = this.position.streams.size > streamsInUrlMax;
+    const fields = [];
+    if (cursor !== '' && !isLong) fields.push(`cursor=${cursor}`);
+    if (ignoreOrder) fields.push('no-order');
+    const query = fields.length === 0 ? '' : `?${fields.join('&')}`;
+    if (isLong) {
+      const url = `${relay}/proofs/${this.path}${query}`;
+      return new Input(request(url, { method: 'POST', body: cursor, headers, signal }));
     }
-    const query = cursor === '' ? '' : `?cursor=${cursor}`;
     return new Input(request(`${relay}/topics/${this.path}/proofs${query}`, { headers, signal }));
   }
 
@@ -114,7 +124,8 @@ export class Subscription implements AsyncIterable<SubscriptionEvent> {
     const disconnect = () => connection.abort();
     const input = this.connect(relay, connection.signal);
     const watchdog = new Watchdog(this.timeoutMs, this.bytesPerSecondMin, disconnect);
-    const feed = new Feed(this.position, this.isExpected);
+    const order = new FeedOrder(this.cluster, this.position, this.options);
+    const feed = new Feed(this.position, this.isExpected, order);
     let sawOldHeads = false;
     let behindSince = performance.now();
     this.options.signal?.addEventListener('abort', disconnect);
@@ -123,7 +134,9 @@ export class Subscription implements AsyncIterable<SubscriptionEvent> {
       check(records.topic === this.topic, 'unexpected', 'The relay sent another topic.');
       for (;;) {
         const record = await records.next(bytes => watchdog.batchArriving(bytes));
+        if (record.kind === 'order') await order.verify(record.reader);
         connection.signal.throwIfAborted();
+        const position = this.position.order?.resumeAt ?? 0n;
         this.position.chain = records.chain;
         if (record.kind === 'round' && record.round.complete) sawOldHeads = true;
         for (const event of feed.add(record)) {
@@ -140,6 +153,9 @@ export class Subscription implements AsyncIterable<SubscriptionEvent> {
           }
           yield* watchdog.pausedFor(event);
         }
+        if (feed.isOutdated) return;
+        // A reader that has read without the order must pass the cuts of those batches.
+        if (record.kind === 'order' && (this.position.order?.resumeAt ?? 0n) > position) watchdog.cutPassed();
         watchdog.recordEnded();
         // In a busy topic, a relay could pose as catching up for ever, and hide a stream meanwhile.
         if (record.kind === 'batch' && performance.now() - behindSince > this.headAgeMaxMs) {
@@ -156,6 +172,7 @@ export class Subscription implements AsyncIterable<SubscriptionEvent> {
         + 'The cluster has lost data, or the relay sends old heads.');
       check(!(hasEnded && feed.unconfirmed), 'unconfirmed', `A retired committee certified ${feed.unconfirmed}, `
         + 'and the present one has not confirmed it. Stolen keys may have forged that stream, or a witness lags.');
+      if (watchdog.expired) this.checkStall(order);
       check(!(watchdog.expired && sawOldHeads), 'stale', 'The relay sends old heads, or the clock here is wrong.');
       check(!watchdog.expired, 'stalled', 'The relay has stopped, or is too slow.');
       check(code !== 'truncated', 'relay', 'The relay ended the feed.');
@@ -166,6 +183,14 @@ export class Subscription implements AsyncIterable<SubscriptionEvent> {
       disconnect();
       await input.close();
     }
+  }
+
+  /** A relay whose fresh heads have kept coming is alive, so what is missing are the positions. */
+  private checkStall({ stall }: FeedOrder): void {
+    if (!stall || Date.now() - stall.until > this.headAgeMaxMs) return;
+    if (stall.until - stall.since < this.timeoutMs / 2) return;
+    throw new BftError('order-stalled', `The witnesses store ${count(stall.batches, 'batch', 'batches')} for which no `
+      + 'position comes. The order is stalled, or the relay withholds it. `bft order status` tells which.');
   }
 }
 

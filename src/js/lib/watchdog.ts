@@ -1,7 +1,8 @@
 // A plain timeout cannot tell a long backlog from a relay that trickles: neither has a complete round, and both send
 // something. So a connection has a budget of time, which runs down except while the application has an event. A
-// recent complete round fills it. A new batch adds the time that it would take at the lowest acceptable rate. Nothing
-// else adds any, so repeated proofs and old heads do not keep a connection alive.
+// recent complete round fills it. A new batch adds the time that it would take at the lowest acceptable rate, and so
+// does a cut that moves the reader's position. Nothing else adds any, so repeated proofs and old heads do not keep a
+// connection alive.
 
 /** About the size of a batch's statement and certificate. */
 const proofBytes = 1024;
@@ -33,6 +34,11 @@ export class Watchdog {
 
   batchDelivered(): void {
     this.deadline = Math.min(this.deadline + this.loanMs, this.now() + this.timeoutMs);
+  }
+
+  cutPassed(): void {
+    this.batchArriving(0);
+    this.batchDelivered();
   }
 
   recordEnded(): void {

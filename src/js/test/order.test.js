@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BftError, Cluster, subscribe } from 'bft-verifier';
+import { BftError, Cluster } from 'bft-verifier';
 import { newFile } from './support/files.js';
-import { split } from './support/mutations.js';
 import { exportOf, Order, orderedReceipt, ownedYaml, recorded } from './support/orders.js';
 import { program, run } from './support/program.js';
-import { collect, verify, words } from './support/read.js';
-import { first, other, relay } from './support/relay.js';
+import { verify } from './support/read.js';
+import { first, other } from './support/relay.js';
 import { cat, keyOf, receipt, sha, Stream } from './support/signer.js';
 
 const real = await Cluster.parse(recorded.yaml);
@@ -134,10 +133,4 @@ test('O10: an export counts the positions that it lacks', async () => {
 
 test('an expected order that is no id is refused, and not ignored', async () => {
   for (const order of ['', 'bids', null]) assert.equal(await verdict(owned, receipt(a), { order }), 'settings');
-});
-
-test('a feed cannot have a proof of an order', async t => {
-  const { content } = split(twoCuts()).records[0];
-  const relays = [await relay(t, writer => writer.round({}, false).record(10, content).batches([a]))];
-  assert.deepEqual(words(await collect(subscribe(owned, 'news', { relays }), () => true)), ['malformed']);
 });

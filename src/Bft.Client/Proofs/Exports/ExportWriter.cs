@@ -69,13 +69,8 @@ internal sealed class ExportWriter
 
         if (batch.Placement is { } placement)
         {
-            if (placement.Cut.Cut.Height != _placement?.Cut.Cut.Height)
-            {
-                WriteCut(placement);
-            }
-
+            WriteCut(placement, withEmptyCuts: _order.HasBegun);
             _order.Place(covered.Batch.Reference.Slot);
-            _placement = placement;
         }
 
         Write(covered);
@@ -180,13 +175,18 @@ internal sealed class ExportWriter
     }
 
     /// <summary>O10: cuts without slots go into the file too, so that digests lead from its last cut to its first.</summary>
-    private void WriteCut(Placement placement)
+    internal void WriteCut(Placement placement, bool withEmptyCuts)
     {
-        foreach (VotedCut cut in _order.HasBegun ? placement.EmptyCuts.Append(placement.Cut) : [placement.Cut])
+        if (placement.Cut.Cut.Height != _placement?.Cut.Cut.Height)
         {
-            WriteRecord(ExportFormat.Order, OrderProof.Of(placement.Chain, cut).Encode());
-            _order.TryFollow(placement.Chain, cut);
+            foreach (VotedCut cut in withEmptyCuts ? placement.EmptyCuts.Append(placement.Cut) : [placement.Cut])
+            {
+                WriteRecord(ExportFormat.Order, OrderProof.Of(placement.Chain, cut).Encode());
+                _order.TryFollow(placement.Chain, cut);
+            }
         }
+
+        _placement = placement;
     }
 
     private void WriteRecord(byte kind, ReadOnlySpan<byte> content)

@@ -58,6 +58,10 @@ internal sealed class HeadRound
     /// <summary>O12: what all the heads say about the topic's orders, or null if they differ.</summary>
     public Digest? Order => CountOf(Heads[0].Head.Order) == Heads.Count ? Heads[0].Head.Order : null;
 
+    /// <summary>Whether f + 1 heads name the same order, or say that there were several.</summary>
+    public bool StatesAnOrder => Heads.Select(one => one.Head.Order)
+        .Any(order => order is not null && order != SignedHead.NoOrder && CountOf(order) >= Committee.Size.OneCorrect);
+
     public long EarliestMs => Heads.Min(one => one.Head.TimeMs);
 
     public long LatestMs => Heads.Max(one => one.Head.TimeMs);

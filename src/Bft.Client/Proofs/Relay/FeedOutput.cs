@@ -30,6 +30,9 @@ internal sealed class FeedOutput : IDisposable
 
     public void Add(ReceivedBatch batch) => _writer.Write(batch);
 
+    /// <summary>Adds the cut of the next batch, unless the reader has it from the batch before.</summary>
+    public void Add(Placement placement) => _writer.WriteCut(placement, withEmptyCuts: true);
+
     public async Task WriteAsync(HeadRound round, bool isComplete)
     {
         await ReserveAsync(round.Heads.Max(one => one.Entries.Length) * HeadEntry.Length).ConfigureAwait(false);

@@ -1,3 +1,4 @@
+using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receipts;
 using Bft.Protocol.Receiving;
@@ -8,7 +9,8 @@ namespace Bft.Client;
 /// <summary>Passes topics on with their proofs, to readers that verify them and need not trust this process. Thread-safe.</summary>
 /// <remarks>
 /// The gateway serves its proofs with this. All readers of a topic share its heads and its newest batches, and take turns
-/// for older ones, so that any number of them need at most 32 calls at a witness.
+/// for older ones, so that any number of them need at most 32 calls at a witness. A reading in an order takes a second
+/// subscription, for the order's records.
 /// </remarks>
 /// <param name="client">The client that reads.</param>
 public sealed class ProofRelay(BftClient client) : IDisposable
@@ -16,7 +18,7 @@ public sealed class ProofRelay(BftClient client) : IDisposable
     private const int LiveTopicsMax = 8;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<Topic, RelayedTopic> _topics = []; // bound: the open feeds
+    private readonly Dictionary<(Topic Name, Digest? Order), RelayedTopic> _topics = []; // bound: the open feeds
 
     internal BftClient Client => client;
 
@@ -32,30 +34,20 @@ public sealed class ProofRelay(BftClient client) : IDisposable
     internal ByteBudget Memory { get; } = new(256 * 1024 * 1024);
 
     /// <summary>Writes an export that does not end, with the witnesses' heads. docs/design/wire.md describes it.</summary>
-    /// <param name="from">The topic, and what the reader has of it.</param>
+    /// <remarks>An ordered topic comes in its order, with the proof of each position.</remarks>
+    /// <param name="from">The topic, and what the reader has of it. An order counts as a stream whose slots are its positions.</param>
     /// <param name="output">It gets nothing before the first heads have come. The caller closes it.</param>
     /// <param name="cancellationToken">Ends the feed, which never ends without an exception.</param>
     /// <exception cref="TooFewAnswersException">Too few witnesses give a head.</exception>
-    /// <exception cref="SubscriptionException">The topic cannot be read.</exception>
+    /// <exception cref="SubscriptionException">The topic cannot be read, or has got or lost its order.</exception>
     /// <exception cref="TimeoutException">The reader has taken less than 64 KiB in 10 s, or holds memory that others need.</exception>
-    public async Task WriteFeedAsync(Cursor from, Stream output, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(from);
-        await client.RequireReadableAsync(from.Topic, cancellationToken).ConfigureAwait(false);
-        RelayedTopic topic = Join(from.Topic);
-        try
-        {
-            using FeedOutput feed = new(this, from.Topic, output, cancellationToken);
-            await new Feed(this, topic, feed).RunAsync(from, cancellationToken).ConfigureAwait(false);
-        }
-        finally
-        {
-            if (Leave(topic))
-            {
-                await topic.DisposeAsync().ConfigureAwait(false);
-            }
-        }
-    }
+    public Task WriteFeedAsync(Cursor from, Stream output, CancellationToken cancellationToken) =>
+        WriteAsync(from, output, ignoresOrder: false, cancellationToken);
+
+    /// <summary>Writes a feed as <see cref="WriteFeedAsync"/> does, but neither waits for the topic's order nor proves it.</summary>
+    /// <inheritdoc cref="WriteFeedAsync" path="/exception"/>
+    public Task WriteFeedWithoutOrderAsync(Cursor from, Stream output, CancellationToken cancellationToken) =>
+        WriteAsync(from, output, ignoresOrder: true, cancellationToken);
 
     /// <summary>Returns a message's receipt, or null if the topic has no such message. It takes its turn with the feeds.</summary>
     /// <exception cref="TooFewAnswersException">Too few witnesses give a timestamp.</exception>
@@ -77,11 +69,68 @@ public sealed class ProofRelay(BftClient client) : IDisposable
         LiveTopics.Dispose();
     }
 
-    private RelayedTopic Join(Topic name)
+    /// <summary>Takes one turn at the witnesses, and writes afterwards, so that a slow reader keeps nobody waiting.</summary>
+    /// <returns>Whether the turn has brought a batch.</returns>
+    internal async Task<bool> TakeTurnAsync(FeedOutput output, Func<FeedTurn, Task> read, CancellationToken cancellationToken)
+    {
+        bool hasRead;
+        await Readings.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            hasRead = await ReadAsync(read, cancellationToken).ConfigureAwait(false);
+            await output.ReserveAsync(output.Length).ConfigureAwait(false);
+        }
+        finally
+        {
+            Readings.Release();
+        }
+
+        await output.FlushAsync().ConfigureAwait(false);
+        return hasRead;
+    }
+
+    private async Task<bool> ReadAsync(Func<FeedTurn, Task> read, CancellationToken cancellationToken)
+    {
+        using FeedTurn turn = new(client.Time, cancellationToken);
+        try
+        {
+            await read(turn).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            // The turn is over.
+        }
+
+        return turn.HasBatch;
+    }
+
+    private async Task WriteAsync(Cursor from, Stream output, bool ignoresOrder, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(from);
+        await client.RequireReadableAsync(from.Topic, cancellationToken).ConfigureAwait(false);
+        RelayedTopic topic = Join(from.Topic, ignoresOrder ? null : client.Cluster.OrderOf(from.Topic));
+        try
+        {
+            using FeedOutput feed = new(this, from.Topic, output, cancellationToken);
+            Task running = topic.Order is { } order
+                ? new OrderedFeed(this, topic, order, feed).RunAsync(from, cancellationToken)
+                : new Feed(this, topic, feed, ignoresOrder).RunAsync(from, cancellationToken);
+            await running.ConfigureAwait(false);
+        }
+        finally
+        {
+            if (Leave(topic))
+            {
+                await topic.DisposeAsync().ConfigureAwait(false);
+            }
+        }
+    }
+
+    private RelayedTopic Join(Topic name, Digest? order)
     {
         lock (_lock)
         {
-            RelayedTopic topic = _topics.GetValueOrDefault(name) ?? (_topics[name] = new RelayedTopic(this, name));
+            RelayedTopic topic = _topics.GetValueOrDefault((name, order)) ?? (_topics[(name, order)] = new RelayedTopic(this, name, order));
             topic.Readers++;
             return topic;
         }
@@ -91,7 +140,7 @@ public sealed class ProofRelay(BftClient client) : IDisposable
     {
         lock (_lock)
         {
-            return --topic.Readers == 0 && _topics.Remove(topic.Name);
+            return --topic.Readers == 0 && _topics.Remove((topic.Name, topic.Order));
         }
     }
 

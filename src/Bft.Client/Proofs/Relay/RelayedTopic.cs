@@ -1,10 +1,16 @@
+using Bft.Configuration;
+using Bft.Crypto;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Receiving;
 using Bft.Protocol.Verification;
 
 namespace Bft.Client;
 
-/// <summary>What the feeds of one topic share: its latest heads, and its newest batches. Thread-safe.</summary>
+/// <summary>One of a topic's newest batches, with its position if it was read in the order.</summary>
+internal sealed record RecentBatch(ReceivedBatch Batch, Placement? Placement);
+
+/// <summary>What the feeds of one topic and one order share: the latest heads, and the newest batches. Thread-safe.</summary>
 internal sealed class RelayedTopic : IAsyncDisposable
 {
     private const int RecentBytesMax = 8 * 1024 * 1024;
@@ -14,45 +20,46 @@ internal sealed class RelayedTopic : IAsyncDisposable
     private readonly ProofRelay _relay;
     private readonly Lock _lock = new();
     private readonly Signal _arrived = new();
-    private readonly Dictionary<long, ReceivedBatch> _recent = []; // by their numbers; bound: RecentBytesMax
+    private readonly Dictionary<long, RecentBatch> _recent = []; // by their numbers; bound: RecentBytesMax
     private readonly CancellationTokenSource _over = new();
     private readonly Task _following;
-    private Task<HeadRound>? _round;
-    private long _askedAtMs;
+    private readonly SharedAnswer<HeadRound> _round;
+    private readonly SharedAnswer<long> _orderEnd;
+    private readonly SharedAnswer<ClusterFile> _directory;
     private long _first;
     private long _bytes;
 
-    public RelayedTopic(ProofRelay relay, Topic name)
+    public RelayedTopic(ProofRelay relay, Topic name, Digest? order)
     {
         _relay = relay;
         Name = name;
+        Order = order;
+        _round = Share(token => new HeadCalls(relay.Client.Committees).GetRoundAsync(name, token));
+        _orderEnd = Share(FindOrderEndAsync);
+        _directory = Share(relay.Client.Directory.RefreshAsync);
         _following = Task.Run(FollowAsync);
     }
 
     public Topic Name { get; }
+
+    /// <summary>The order in which the batches are read, or null if they are read as they come.</summary>
+    public Digest? Order { get; }
 
     /// <summary>The relay counts them under its own lock.</summary>
     public int Readers { get; set; }
 
     public Task NextBatch => _arrived.Next;
 
-    /// <summary>Returns the heads that are on their way, or else some that were asked for at most so long ago.</summary>
-    public Task<HeadRound> GetRoundAsync(int ageMaxMs)
-    {
-        lock (_lock)
-        {
-            if (_round is null || (_round.IsCompleted && _relay.Client.Time.MonotonicMs - _askedAtMs >= ageMaxMs))
-            {
-                _askedAtMs = _relay.Client.Time.MonotonicMs;
-                _round = Task.Run(AskAsync);
-            }
+    /// <inheritdoc cref="SharedAnswer{T}.GetAsync"/>
+    public Task<HeadRound> GetRoundAsync(int ageMaxMs) => _round.GetAsync(ageMaxMs);
 
-            return _round;
-        }
-    }
+    /// <summary>Returns the position after the order's last cut.</summary>
+    public Task<long> GetOrderEndAsync(int ageMaxMs) => _orderEnd.GetAsync(ageMaxMs);
+
+    public Task RefreshDirectoryAsync(int ageMaxMs) => _directory.GetAsync(ageMaxMs);
 
     /// <summary>Returns the oldest batch that is kept from a number on, and moves that number past it.</summary>
-    public ReceivedBatch? TryTake(ref long number)
+    public RecentBatch? TryTake(ref long number)
     {
         lock (_lock)
         {
@@ -64,20 +71,33 @@ internal sealed class RelayedTopic : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _over.CancelAsync().ConfigureAwait(false);
-        await Task.WhenAll(_following, _round ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(_following, _round.Ended, _orderEnd.Ended, _directory.Ended)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _over.Dispose();
     }
 
-    private async Task<HeadRound> AskAsync()
+    private SharedAnswer<T> Share<T>(Func<CancellationToken, Task<T>> ask) => new(_relay.Client.Time, async () =>
     {
         await _relay.HeadRequests.WaitAsync(_over.Token).ConfigureAwait(false);
         try
         {
-            return await new HeadCalls(_relay.Client.Committees).GetRoundAsync(Name, _over.Token).ConfigureAwait(false);
+            return await ask(_over.Token).ConfigureAwait(false);
         }
         finally
         {
             _relay.HeadRequests.Release();
+        }
+    });
+
+    private async Task<long> FindOrderEndAsync(CancellationToken cancellationToken)
+    {
+        OrderGenesis order = await OrderHost.FindAsync(_relay.Client, Name, cancellationToken).ConfigureAwait(false);
+        OrderHost host = new(_relay.Client, order, SubscriptionOptions.Default, cancellationToken);
+        CutReader cuts = new(host, host.Chain);
+        await using (cuts.ConfigureAwait(false))
+        {
+            await cuts.OpenAsync(null).ConfigureAwait(false);
+            return cuts.Cuts.End;
         }
     }
 
@@ -95,10 +115,15 @@ internal sealed class RelayedTopic : IAsyncDisposable
 
     private async Task ReadAsync()
     {
-        SubscriptionOptions options = new() { From = StartFrom.Latest, IgnoreOrder = true };
+        SubscriptionOptions options = new() { From = StartFrom.Latest, Ordered = Order is not null, IgnoreOrder = Order is null };
         await foreach (DeliveredBatch batch in _relay.Client.ReadAsync(Name, options, _over.Token).Batches().ConfigureAwait(false))
         {
-            Add(CopyOf(batch));
+            if (batch.Placement?.Chain.Genesis.Id != Order)
+            {
+                return;
+            }
+
+            Add(new RecentBatch(CopyOf(batch), batch.Placement));
             _arrived.Set();
         }
     }
@@ -111,15 +136,19 @@ internal sealed class RelayedTopic : IAsyncDisposable
         return covered with { Batch = new VerifiedBatch(covered.Batch.Statement, covered.Batch.Body.ToArray(), null) };
     }
 
-    private void Add(ReceivedBatch batch)
+    /// <summary>Each batch may have a cut of its own.</summary>
+    private static long CostOf(RecentBatch recent) => recent.Batch.Batch.Body.Length + BatchOverhead
+        + (recent.Placement is { HasProof: true } placement ? placement.Cut.Length : 0);
+
+    private void Add(RecentBatch batch)
     {
         lock (_lock)
         {
             _recent.Add(_first + _recent.Count, batch);
-            _bytes += batch.Batch.Body.Length + BatchOverhead;
+            _bytes += CostOf(batch);
             while (_bytes > RecentBytesMax)
             {
-                _bytes -= _recent[_first].Batch.Body.Length + BatchOverhead;
+                _bytes -= CostOf(_recent[_first]);
                 _recent.Remove(_first++);
             }
         }

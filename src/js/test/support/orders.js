@@ -38,9 +38,11 @@ export class Order {
 
   cut(batches, options = {}) {
     const { height = this.#height + 1, previous = this.previous, first = this.#end, next } = options;
+    const { purge = 0, slots = first + batches.length, eraStart = 0, eraSlots = slots } = options;
     const runs = batches.map(({ stream, sequence }) =>
       cat(stream.key.bytes, stream.incarnation, u64(sequence), u64(sequence + 1)));
-    const cut = cat(u64(height), previous, u64(first), ...Array(5).fill(u64(0)), zeros, u16(runs.length), ...runs,
+    const frontier = [purge, 0, slots, eraStart, eraSlots].map(u64);
+    const cut = cat(u64(height), previous, u64(first), ...frontier, zeros, u16(runs.length), ...runs,
       next ? cat([1], charter(next), this.#votes(3, 0, sha(charter(next)), {})) : [0]);
     const voted = cat(cut, this.#votes(2, height, sha(cut), options));
     const proof = cat(this.prefix(), voted);

@@ -91,7 +91,13 @@ export class LiveCluster {
 
   async startOrderer(name) {
     await this.bft('client', 'add', name);
-    await this.#serve(/ready as/, 'order', 'run', '-i', name);
+    return this.runOrderer(name);
+  }
+
+  /** Returns a function that stops it. */
+  async runOrderer(name) {
+    const child = await this.#serve(/ready as/, 'order', 'run', '-i', name);
+    return () => end(child, 'SIGTERM');
   }
 
   stopGateway() {
