@@ -39,6 +39,7 @@ namespace Bft.Cli;
 [JsonSerializable(typeof(ClusterStatusEvent))]
 [JsonSerializable(typeof(CommitteeEvent))]
 [JsonSerializable(typeof(CommitteeWitnessEvent))]
+[JsonSerializable(typeof(ComparedEvent))]
 [JsonSerializable(typeof(ConsumerReaderJson))]
 [JsonSerializable(typeof(ConsumersEntryJson))]
 [JsonSerializable(typeof(ContentJson))]

@@ -41,7 +41,7 @@ internal static class ExitCodes
         (ExitCode.Unreachable, "no witness could be reached"),
         (ExitCode.Machine, "local error: disk, permissions, crypto library, or a cursor that is in use or damaged"),
         (ExitCode.Invalid, "verification failed, a message is too large, or a message, topic or key was refused"),
-        (ExitCode.Partial, "verify: the export is genuine, but is not known to be the whole topic (see --allow-partial)"),
+        (ExitCode.Partial, "verify: a genuine export is not known to be the whole topic (see --allow-partial), or --which-first is not proven"),
         (ExitCode.UnderQuorum, "fewer than a quorum of witnesses answered or are acknowledging batches"),
         (ExitCode.Evidence, "evidence of a faulty publisher or witness was found"),
         (ExitCode.Slower, "bench --compare: a result is over 10 % worse; plan --validate: a prediction is over 25 % off"),

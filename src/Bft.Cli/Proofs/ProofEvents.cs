@@ -16,6 +16,23 @@ internal sealed record ExportedEvent(
     IEnumerable<string> Reasons,
     bool CompletenessProven) : JsonEvent("exported");
 
+internal sealed record ComparedEvent(
+    string Answer,
+    string? Reason,
+    string Summary,
+    IEnumerable<ComparedMessageJson> Messages,
+    IEnumerable<string> Verdicts) : JsonEvent("compared");
+
+internal sealed record ComparedMessageJson(
+    string File,
+    string Topic,
+    string Publisher,
+    string Stream,
+    ulong Sequence,
+    int Position,
+    string? Order,
+    string? OrderPosition);
+
 /// <summary>The fields from Whole to Heads are present only if the file has heads.</summary>
 internal sealed record VerifiedExportEvent(
     string Kind,

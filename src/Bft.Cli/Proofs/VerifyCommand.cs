@@ -68,21 +68,23 @@ internal static class VerifyCommand
     {
         Takes =
         [
-            Proof, Options.Cluster, DirectoryExport, ExpectedTopic, ExpectedPublishers, OrderReport.Expected, Payload, Show, Raw,
-            AllowPartial, RequireHeads,
+            Proof, WhichFirst.SecondFile, Options.Cluster, DirectoryExport, ExpectedTopic, ExpectedPublishers, OrderReport.Expected,
+            Payload, Show, Raw, WhichFirst.Messages, AllowPartial, RequireHeads,
         ],
         Examples = """
             Examples:
               bft verify news.receipt --cluster cluster/cluster.yaml
               bft verify rates.receipt --cluster cluster/cluster.yaml --payload rates.log
               bft verify orders.bft --topic orders --show
+              bft verify auction.bft --which-first 0:0 2:0
+              bft verify bid.receipt closed.receipt --which-first
               bft verify 0001.evidence --cluster cluster/cluster.yaml
               zcat news.receipt.gz | bft verify - --cluster cluster/cluster.yaml
 
             The first line is the verdict. An export is whole (exit code 0) if it is all of its topic as of the time that the
             line states. It is partial (11) if it is genuine but something may be missing. A valid receipt (0) proves that a
             quorum certified its messages, and nothing about others. An invalid file gives 10, also if --show has printed some
-            of its messages.
+            of its messages. With --which-first, the first line is the answer, and "not proven" gives 11.
             """,
     };
 
@@ -92,11 +94,20 @@ internal static class VerifyCommand
     private static async Task CheckAsync(Session session)
     {
         CommandException.ThrowIf(session.Get(Raw) && !session.Get(Show), "--raw needs --show.");
+        CommandException.ThrowIf(
+            session.Has(WhichFirst.Messages) && (session.Get(Show) || session.Has(Payload)), "--which-first excludes --show and --payload.");
         OrderReport.CheckOption(session);
+        WhichFirst.CheckOptions(session, session.Get(Proof));
         Ed25519.EnsureStrict();
         ClusterFile cluster = ClusterFolder.Of(session).Load();
         cluster = session.Get(DirectoryExport) is { } export ? WithDirectory(session, cluster, export) : cluster;
         string path = session.Get(Proof);
+        if (session.Has(WhichFirst.Messages))
+        {
+            WhichFirst.Run(session, VerifierOf(session, cluster, onBatch: null, onReceipt: null), path, session.Get(RequireHeads));
+            return;
+        }
+
         InputFile input = path == InputFile.StandardInput ? InputFile.OpenStandardInput() : InputFile.Open(path, "the file", ExitCode.Usage);
 
         // A pipe has no length, and is read once.
@@ -119,14 +130,7 @@ internal static class VerifyCommand
             using PayloadComparison? comparison = session.Get(Payload) is { } payload ? new PayloadComparison(payload) : null;
             ExportSummary batches = new(session, cluster, shown, comparison);
             ReceiptSummary receipts = new(session, cluster, shown, comparison);
-            ProofVerifier verifier = new(cluster)
-            {
-                Topic = session.Get(ExpectedTopic),
-                Publishers = PublishersOf(session, cluster),
-                Order = Digest.TryParse(session.Get(OrderReport.Expected), out Digest order) ? order : null,
-                OnBatch = batches.Add,
-                OnReceipt = receipts.Add,
-            };
+            ProofVerifier verifier = VerifierOf(session, cluster, batches.Add, receipts.Add);
             ProofVerdict verdict;
             await using (isExport ? batches.ShowProgress(File.Exists(path) ? new FileInfo(path).Length : 0) : null)
             {
@@ -147,6 +151,16 @@ internal static class VerifyCommand
             throw new CommandException(error.Code, $"{(error.HasLines ? PlainText.Escape(path) : path)}: {error.Message}") { HasLines = error.HasLines };
         }
     }
+
+    private static ProofVerifier VerifierOf(
+        Session session, ClusterFile cluster, Action<DeliveredBatch>? onBatch, Action<VerifiedReceipt>? onReceipt) => new(cluster)
+        {
+            Topic = session.Get(ExpectedTopic),
+            Publishers = PublishersOf(session, cluster),
+            Order = Digest.TryParse(session.Get(OrderReport.Expected), out Digest order) ? order : null,
+            OnBatch = onBatch,
+            OnReceipt = onReceipt,
+        };
 
     private static HashSet<PublicKey>? PublishersOf(Session session, ClusterFile cluster)
     {

@@ -1,5 +1,4 @@
 using Bft.Configuration;
-using Bft.Crypto;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
@@ -83,8 +82,7 @@ internal sealed record ExportFacts(
         // O10: a quorum of any charter can sign a second list, so the reader must know whose word this one is.
         if (Order is not null)
         {
-            IEnumerable<PublicKey> orderers = Order.Charters[^1];
-            IEnumerable<string> names = orderers.Select(key => cluster?.NameOf(key) is { } name ? ProofWords.Name(name) : key.ToString()[..16]);
+            IEnumerable<string> names = Order.Charters[^1].Select(key => ProofWords.Name(key, cluster));
             line += $" Its order rests on {string.Join(", ", names)}.";
         }
 

@@ -45,17 +45,65 @@ public sealed class ProofVerifier
     public Action<VerifiedReceipt>? OnReceipt { get; init; }
 
     /// <summary>Reads a file once, from its present position. A bad file gets a verdict, and causes no exception.</summary>
-    public ProofVerdict Verify(Stream file)
-    {
-        ArgumentNullException.ThrowIfNull(file);
-        using PeekedStream peeked = new(file, ExportFormat.Magic.Length);
-        return ExportReader.IsExport(peeked.Start) ? VerifyExport(peeked) : VerifyReceipts(peeked);
-    }
+    public ProofVerdict Verify(Stream file) => Verify(file, OnBatch, OnReceipt);
+
+    /// <summary>Verifies exports or receipts, and says which of two of their messages came first.</summary>
+    /// <param name="files">Each is read once, from its present position.</param>
+    /// <param name="one">A message as `bft` prints it, such as an <see cref="OrderPosition"/> or a <see cref="MessagePosition"/>.</param>
+    /// <param name="other">The second message.</param>
+    /// <exception cref="ArgumentException">There is no file, or a name has no such form.</exception>
+    public Precedence WhichCameFirst(IReadOnlyList<Stream> files, string one, string other) => WhichCameFirst(
+        files,
+        [
+            MessageName.Parse(one) ?? throw new ArgumentException(MessageName.Advice, nameof(one)),
+            MessageName.Parse(other) ?? throw new ArgumentException(MessageName.Advice, nameof(other)),
+        ]);
+
+    /// <summary>Answers the same question for files that have exactly two messages, as two receipts do.</summary>
+    /// <exception cref="ArgumentException">There is no file.</exception>
+    public Precedence WhichCameFirst(IReadOnlyList<Stream> files) => WhichCameFirst(files, []);
 
     private static ProofVerdict Invalid(ExportProblemKind kind, long offset, string why) =>
         ProofVerdict.Of([new ExportProblem(kind, null, offset, char.ToUpperInvariant(why[0]) + why[1..])]);
 
-    private ProofVerdict VerifyExport(Stream file)
+    private Precedence WhichCameFirst(IReadOnlyList<Stream> files, MessageName[] names)
+    {
+        ArgumentNullException.ThrowIfNull(files);
+        ArgumentOutOfRangeException.ThrowIfZero(files.Count);
+        PairSearch search = new(names, _owners);
+        List<ProofVerdict> verdicts = [];
+        foreach ((int index, Stream file) in files.Index())
+        {
+            ProofVerdict verdict = Verify(
+                file, OnBatch + (batch => search.Add(index, batch)), OnReceipt + (receipt => search.Add(index, receipt)));
+            verdicts.Add(verdict);
+            if (verdict.Kind == VerdictKind.Invalid)
+            {
+                break;
+            }
+        }
+
+        Precedence? answer = verdicts[^1].Kind == VerdictKind.Invalid
+            ? Precedence.NotProven("invalid", verdicts[^1].Summary)
+            : search.FindProblem();
+        if (answer is null)
+        {
+            answer = new PrecedenceRules(search, verdicts, _owners, expectsOrder: Order is not null).Judge();
+            answer.Messages = search.Found;
+        }
+
+        answer.Verdicts = verdicts;
+        return answer;
+    }
+
+    private ProofVerdict Verify(Stream file, Action<DeliveredBatch>? onBatch, Action<VerifiedReceipt>? onReceipt)
+    {
+        ArgumentNullException.ThrowIfNull(file);
+        using PeekedStream peeked = new(file, ExportFormat.Magic.Length);
+        return ExportReader.IsExport(peeked.Start) ? VerifyExport(peeked, onBatch) : VerifyReceipts(peeked, onReceipt);
+    }
+
+    private ProofVerdict VerifyExport(Stream file, Action<DeliveredBatch>? onBatch)
     {
         ExportReader reader = new(file, _committee, _scheme);
         while (reader.ReadNext() is { } batch)
@@ -70,7 +118,7 @@ public sealed class ProofVerifier
                 return Invalid(ExportProblemKind.Unexpected, reader.RecordAt, unexpected);
             }
 
-            OnBatch?.Invoke(batch);
+            onBatch?.Invoke(batch);
         }
 
         if (reader.Problems.Count > 0)
@@ -95,7 +143,7 @@ public sealed class ProofVerifier
         return verdict;
     }
 
-    private ProofVerdict VerifyReceipts(Stream file)
+    private ProofVerdict VerifyReceipts(Stream file, Action<VerifiedReceipt>? onReceipt)
     {
         ReceiptReader reader = new(file, _committee, _scheme);
         HashSet<Topic> topics = []; // bound: the certified batches in the file
@@ -126,7 +174,7 @@ public sealed class ProofVerifier
             topics.Add(receipt.Header.Topic);
             messages += receipt.Messages.Count;
             hasHeads &= receipt.ExistedByMs is not null;
-            OnReceipt?.Invoke(receipt);
+            onReceipt?.Invoke(receipt);
         }
 
         if (topics.Count == 0)

@@ -1,4 +1,6 @@
 using System.Globalization;
+using Bft.Configuration;
+using Bft.Crypto;
 using Bft.Protocol.Model;
 
 namespace Bft.Client;
@@ -8,6 +10,9 @@ internal static class ProofWords
 {
     /// <summary>Quotes a topic's name. One that is not plain ASCII can look like another, so it is also spelled out.</summary>
     public static string Name(Topic topic) => Name(topic.Name);
+
+    /// <summary>Quotes the name of a key, or else gives its first digits.</summary>
+    public static string Name(PublicKey key, ClusterFile? cluster) => cluster?.NameOf(key) is { } name ? Name(name) : key.ToString()[..16];
 
     internal static string Name(string name)
     {

@@ -18,6 +18,8 @@ export interface Batch {
   counter: bigint;
   sequence: bigint;
   digest: string;
+  /** Only in a stream's first batch: the publisher's earlier batch after which every reader gets this one. */
+  continues?: { stream: string; sequence: bigint };
   /** The publisher may have published these messages in an earlier stream too. */
   possibleRepeat: boolean;
   epoch: number;
@@ -26,7 +28,7 @@ export interface Batch {
   /** Those who signed the certificate. */
   witnesses: Witness[];
   messages: Message[];
-  /** The order in which the proof places the batch, if it has one. Feeds have none. */
+  /** The order in which the proof places the batch, if it has one. */
   order?: Order;
   /** The number of batches before this one in that order. A message's place is this, and then its own `position`. */
   orderPosition?: number;
@@ -78,5 +80,8 @@ export function makeBatch(chain: Chain, range: Range, statement: Statement, mess
   const { topic, publisher, sequence, digest, possibleRepeat, incarnation: { counter } } = statement;
   const { stream, epoch, witnesses } = range;
   const oldEpoch = epoch < chain.epoch;
-  return { topic, publisher, stream, counter, sequence, digest, possibleRepeat, epoch, oldEpoch, witnesses, messages };
+  const batch: Batch =
+    { topic, publisher, stream, counter, sequence, digest, possibleRepeat, epoch, oldEpoch, witnesses, messages };
+  if (statement.link) batch.continues = { stream: statement.link.stream, sequence: statement.link.sequence };
+  return batch;
 }

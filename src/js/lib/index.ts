@@ -10,6 +10,9 @@ export { HttpError } from './http.js';
 export type { Source } from './input.js';
 export type { Header, Message, OpaqueMessage, PlainMessage, UnreadableMessage } from './message.js';
 export type { Order } from './order.js';
+export {
+  type ComparedMessage, type NotProvenReason, type Precedence, type PrecedenceOptions, whichCameFirst,
+} from './precedence.js';
 export { publish, type Published, type PublishOptions } from './publish.js';
 export { readReceipts, type Receipt, type Timestamp, verifyReceipt } from './receipt.js';
 export { isExport } from './records.js';

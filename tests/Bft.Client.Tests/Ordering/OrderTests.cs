@@ -1,9 +1,11 @@
+using System.IO.Pipelines;
 using System.Security.Cryptography;
 using Bft.Configuration;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Bft.Protocol.Ordering;
 using Bft.Protocol.Receipts;
+using Bft.Protocol.Receiving;
 
 namespace Bft.Client.Tests;
 
@@ -85,6 +87,70 @@ public sealed class OrderTests : DirectoryCluster
         Assert.Equal("", string.Join(' ', reader.Facts.Judge().Reasons));
         Assert.Equal(Listed.Cluster.OrderOf(new Topic(Bids)), reader.Order.Order.Id);
         Assert.False(Acme.Cluster.MayPublish(CutReader.TopicOf(new Topic(Bids)), _orderers["c@globex"].Identity));
+    }
+
+    [Fact]
+    public async Task O15_a_default_export_has_the_order_and_says_which_message_came_first()
+    {
+        await using Running running = await BeginAsync("a@acme");
+        await PlaceAsync(await AddAsync("bob@globex"), "bid", 1);
+        await PlaceAsync(Listed, "closed", 1);
+
+        (TopicExport export, byte[] file) = await ExportAsync(null);
+        Assert.True(export is { IsOrdered: true, WhyNoOrder: null, Verdict.Kind: VerdictKind.Whole });
+        Precedence answer = Ask(file, "1:0", "bob@globex order 0:0");
+        Assert.Equal(PrecedenceKind.After, answer.Kind);
+        Assert.Equal(
+            "The message order 0:0 of \"bob@globex\" came before order 1:0 of \"listed\" in the topic \"acme/bids\". "
+                + "That order rests on \"a@acme\".",
+            answer.Summary);
+        Assert.Equal("not-found", Ask(file, "0:0", "2:0").Reason);
+        Assert.Throws<ArgumentException>(() => Ask(file, "0:0", "closed"));
+
+        (export, file) = await ExportAsync(new() { IgnoreOrder = true });
+        Assert.True(export is { IsOrdered: false, WhyNoOrder: null, Verdict.Kind: VerdictKind.Partial });
+        Assert.Equal("no-position", Ask(file, $"{answer.Messages[0].Position}", $"{answer.Messages[1].Position}").Reason);
+
+        Precedence Ask(byte[] bytes, string one, string other) =>
+            new ProofVerifier(Listed.Cluster).WhichCameFirst([new MemoryStream(bytes)], one, other);
+
+        async Task<(TopicExport, byte[])> ExportAsync(SubscriptionOptions? start)
+        {
+            using MemoryStream output = new();
+            TopicExport run = new(Listed);
+            await run.WriteAsync(Bids, output, start, Token);
+            return (run, output.ToArray());
+        }
+    }
+
+    [Fact]
+    public async Task O14_a_feed_has_each_unread_batch_once_with_its_position_and_ends_with_the_order()
+    {
+        await using Running running = await BeginAsync("a@acme");
+        await PlaceAsync(Listed, "one", 2);
+        await PlaceAsync(await AddAsync("bob@globex"), "two", 2);
+        DeliveredBatch[] all = await Listed.ReadAsync(new Topic(Bids), InOrder, Token).Batches().ToArrayAsync(Token);
+        Cursor from = new(new Topic(Bids));
+        from.Set(new StreamId(Listed.Cluster.OrderOf(from.Topic)!.Value), new CursorPosition(new Sequence(1)));
+        from.Advance(all[0].Statement.Reference);
+        from.Advance(all[2].Statement.Reference);
+        using ProofRelay relay = new(Listed);
+        Pipe pipe = new();
+        Task feed = relay.WriteFeedAsync(from, pipe.Writer.AsStream(), Token);
+        ExportReader reader = new(pipe.Reader.AsStream(), Listed.Cluster.Committee);
+
+        Assert.Equal(("one 1", 1), await NextAsync());
+        Assert.Equal(("two 1", 3), await NextAsync());
+        await PlaceAsync(await AddAsync("carol@globex"), "live", 1);
+        Assert.Equal(("live 0", 4), await NextAsync());
+        await ChangeAsync(edit => edit.EndOrder(Bids));
+        await Assert.ThrowsAsync<OrderException>(() => feed);
+
+        async Task<(string, long)> NextAsync()
+        {
+            DeliveredBatch batch = (await Task.Run(reader.ReadNext).WaitAsync(Token))!;
+            return (batch[0].GetText(), batch.OrderPosition!.Value.Batch);
+        }
     }
 
     [Fact]
