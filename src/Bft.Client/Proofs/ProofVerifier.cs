@@ -69,7 +69,7 @@ public sealed class ProofVerifier
     private Precedence WhichCameFirst(IReadOnlyList<Stream> files, MessageName[] names)
     {
         ArgumentNullException.ThrowIfNull(files);
-        ArgumentOutOfRangeException.ThrowIfZero(files.Count);
+        ArgumentOutOfRangeException.ThrowIfZero(files.Count, nameof(files));
         PairSearch search = new(names, _owners);
         List<ProofVerdict> verdicts = [];
         foreach ((int index, Stream file) in files.Index())

@@ -1,6 +1,5 @@
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
-using Bft.Protocol.Verification;
 
 namespace Bft.Client;
 
