@@ -7,7 +7,8 @@ namespace Bft.Cli.Clusters;
 internal sealed class IdleTimeout : IAsyncDisposable
 {
     /// <summary>Without --timeout: a witness that starts needs a moment, one that is not there never answers.</summary>
-    private static readonly TimeSpan FirstAnswer = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan FirstAnswer = TimeSpan.FromSeconds(10);
+
     private static readonly TimeSpan SlowFirstAnswer = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StepMax = TimeSpan.FromMilliseconds(500);

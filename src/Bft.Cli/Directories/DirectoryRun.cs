@@ -99,14 +99,21 @@ internal static class DirectoryRun
     public static Task<T> ReadAsync<T>(Session session, Connection connection, Func<CancellationToken, Task<T>> call) =>
         CallAsync(session, connection, call, outcome: null);
 
+    /// <summary>The connection of these commands gives a silent witness 10 s, and a cluster that is stopped is reported at once.</summary>
+    public static WitnessWait WaitOf(Session session, Connection connection) =>
+        new(session, connection, session.Get(Timeout), TimeSpan.FromSeconds(30)) { FirstAnswer = TimeSpan.Zero };
+
     private static async Task<T> CallAsync<T>(
         Session session, Connection connection, Func<CancellationToken, Task<T>> call, string? outcome)
     {
-        TimeSpan timeout = session.Get(Timeout) ?? TimeSpan.FromSeconds(30);
+        WitnessWait wait = WaitOf(session, connection);
+        TimeSpan timeout = wait.Timeout;
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(session.Interrupted);
         await using ProgressLine progress =
             new(session, () => $"The directory: {Counted.Batches(connection.Client.BatchesTransferred)} so far", false);
-        Task<T> calling = call(stop.Token);
+
+        // A change waits for the witnesses by itself, and only its own code knows which steps may be repeated.
+        Task<T> calling = outcome is null ? wait.RepeatAsync(call, stop.Token) : call(stop.Token);
         if (!await WaitAsync(calling, connection.Client, timeout, session.Time))
         {
             await stop.CancelAsync();
@@ -118,6 +125,11 @@ internal static class DirectoryRun
         }
         catch (OperationCanceledException) when (!session.Interrupted.IsCancellationRequested)
         {
+            if (wait.LastFailure is { } failure && !connection.Client.Directory.IsQueued)
+            {
+                throw failure;
+            }
+
             string problem = connection.Watch.KnownCause is { } cause
                 ? $"nothing was certified within {timeout.TotalSeconds} s. {cause}"
                 : connection.Client.Directory.IsQueued

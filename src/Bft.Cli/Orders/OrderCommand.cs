@@ -112,7 +112,7 @@ internal static class OrderCommand
     private static Task<OrderStatus> StatusOfAsync(Session session, Connection connection, string topic)
     {
         string name = connection.Topic(topic).Name;
-        return DirectoryRun.ReadAsync(session, connection, stop => connection.Client.Orders.GetStatusAsync(name, stop));
+        return DirectoryRun.WaitOf(session, connection).AskAsync(stop => connection.Client.Orders.GetStatusAsync(name, stop));
     }
 
     private static async Task<ExitCode> ShowAsync(Session session)

@@ -69,7 +69,8 @@ internal static class ExportCommand
         Topic topic = connection.TopicToRead(session.Get(TopicName));
         await using MissingTopic missing = new(session, connection, topic);
         await missing.WaitAsync();
-        options = await StartOptions.WithPositionsAsync(session, connection, topic, options);
+        WitnessWait wait = new(session, connection, session.Get(Timeout), TimeSpan.FromSeconds(60));
+        options = await wait.AskAsync(stop => StartOptions.WithPositionsAsync(session, connection, topic, options).WaitAsync(stop));
         TopicExport run = new(connection.Client) { IncludesHeads = !session.Get(NoHeads) };
         try
         {

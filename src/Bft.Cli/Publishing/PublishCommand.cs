@@ -92,8 +92,9 @@ internal static class PublishCommand
 
     private static async Task PublishAsync(Session session, Connection connection, Topic topic, PublishSource source, ReplacedFile? receipts)
     {
+        WitnessWait wait = new(session, connection, session.Get(PublishOptions.Timeout), WithoutProgress);
         await using OrderWatch? order =
-            session.Get(PublishOptions.Ordered) ? await connection.Client.Orders.WatchAsync(topic.Name, session.Interrupted) : null;
+            session.Get(PublishOptions.Ordered) ? await wait.AskAsync(stop => WatchAsync(connection.Client, topic, stop)) : null;
         Publisher publisher = await connection.Client.OpenPublisherAsync(
             topic,
             new PublisherOptions
@@ -136,6 +137,13 @@ internal static class PublishCommand
         receipts?.Complete();
         Summarize(session, connection, publisher, run, session.Get(PublishOptions.Receipt));
         timestamps.ThrowIfFailed();
+    }
+
+    /// <summary>A watch waits for missing witnesses in silence, so a question comes first whose failure names them.</summary>
+    private static async Task<OrderWatch> WatchAsync(BftClient client, Topic topic, CancellationToken cancellationToken)
+    {
+        await OrderHost.FindAsync(client, topic, cancellationToken);
+        return await client.Orders.WatchAsync(topic.Name, cancellationToken);
     }
 
     private static async Task SendAsync(Session session, Connection connection, PublishSource source, PublishRun run, IdleTimeout idleTimeout)
