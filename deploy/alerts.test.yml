@@ -265,3 +265,37 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples: []
+
+  - name: All orderers are down, and only the witness sees the stall
+    interval: 1m
+    input_series:
+      - {series: 'bft_orders_stalled_seconds{job="bft",instance="w0"}', values: 0x4 31+60x9 0x10}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="BftOrderStalled"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []
+
+  - name: One share grows by a hundredth each hour, one is full by design, and one stays small
+    interval: 1m
+    input_series:
+      - {series: 'bft_share_used_ratio{job="bft",instance="w0",share="append_only_orders"}', values: 0+0.000167x5600}
+      - {series: 'bft_share_used_ratio{job="bft",instance="w0",share="messages"}', values: 1x5600}
+      - {series: 'bft_share_used_ratio{job="bft",instance="w0",share="orders"}', values: 0.3x5600}
+    promql_expr_test:
+      - expr: count by (alertname, share) (ALERTS{alertstate="firing"})
+        eval_time: 20h
+        exp_samples:
+          - {labels: '{alertname="BftShareFilling",share="messages"}', value: 1}
+      - expr: count by (alertname, share) (ALERTS{alertstate="firing"})
+        eval_time: 30h
+        exp_samples:
+          - {labels: '{alertname="BftShareFilling",share="messages"}', value: 1}
+          - {labels: '{alertname="BftShareFilling",share="append_only_orders"}', value: 1}
+      - expr: count by (share) (ALERTS{alertname="BftShareNearlyFull",alertstate="firing"})
+        eval_time: 92h
+        exp_samples:
+          - {labels: '{share="append_only_orders"}', value: 1}

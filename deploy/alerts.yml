@@ -104,6 +104,23 @@ groups:
         annotations:
           summary: Half of the limit {{ $labels.limit }} is used, and its use only grows. The witness's log has the details.
 
+      # An organisation may use its retainBytes as a retention, so a full share of messages is never critical.
+      - alert: BftShareFilling
+        expr: >-
+          bft_share_used_ratio >= 0.5
+          or (bft_share_used_ratio >= 0.1 and predict_linear(bft_share_used_ratio[6h], 3 * 86400) >= 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A share of retainBytes ({{ $labels.share }}) is half used, or will be full in three days. `bft status` names it.
+
+      - alert: BftShareNearlyFull
+        expr: bft_share_used_ratio{share!="messages"} >= 0.9
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A share of retainBytes ({{ $labels.share }}) is nearly full. Then it refuses batches, or an order loses positions.
+
       - alert: BftReloadFailed
         expr: bft_reload_failed == 1
         labels: {severity: warning}
@@ -116,8 +133,9 @@ groups:
         annotations:
           summary: This witness drops log lines, because its log is blocked or the log's disk is full.
 
+      # The first metric is an orderer's. The second is a witness's, so the alert also fires when all orderers are down.
       - alert: BftOrderStalled
-        expr: bft_order_lag_seconds > 30
+        expr: bft_order_lag_seconds > 30 or bft_orders_stalled_seconds > 30
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -88,7 +88,7 @@ internal sealed class DashboardApi(BftClient client, TimeProvider time) : IAsync
         ("GET", "/api/status") => await _status.NowAsync(cancellationToken),
         ("GET", "/api/topics") => await _topics.PageAsync(
             TextIn(request, "prefix"), request.Query["after"], TextIn(request, "own") == "hide", _groups, cancellationToken),
-        ("GET", "/api/topic") => await _topics.OneAsync(TextIn(request, "topic"), _groups, cancellationToken),
+        ("GET", "/api/topic") => await _topics.OneAsync(TextIn(request, "topic"), _groups, _status, cancellationToken),
         ("GET", "/api/search") => await _search.StepAsync(
             TopicIn(request), TextIn(request, "text"), TextIn(request, "next"), cancellationToken),
         ("GET", "/api/client") => await ClientViews.OneAsync(client, time, TextIn(request, "client"), cancellationToken),

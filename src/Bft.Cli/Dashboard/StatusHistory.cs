@@ -1,6 +1,7 @@
 using Bft.Cli.Dashboard.Answers;
 using Bft.Cli.Monitoring;
 using Bft.Client;
+using Bft.Node;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Wire.Frames;
@@ -28,7 +29,7 @@ internal sealed class StatusHistory(BftClient client, TimeProvider time) : IAsyn
 
     public async Task<StatusAnswer> NowAsync(CancellationToken cancellationToken)
     {
-        await KeepAsking().WaitAsync(cancellationToken);
+        StatusConsensus agreed = await AgreedAsync(cancellationToken);
         return new StatusAnswer(
             Name: client.Cluster.Genesis.Name,
             Id: client.Cluster.Genesis.Cluster.ToString(),
@@ -44,7 +45,17 @@ internal sealed class StatusHistory(BftClient client, TimeProvider time) : IAsyn
                 Behind: answer.Status?.Load.BehindBatches,
                 JournalBytes: answer.Status?.JournalBytes,
                 Peers: (answer.Status?.Peers ?? []).Where(peer => peer.IsConnected).Select(peer => peer.Witness.Value))),
-            Samples: _samples);
+            Samples: _samples,
+            Shares: agreed.Shares.Select(use =>
+                new ShareRow(ShareNames.TitleOf(use), use.UsedBytes, use.LimitBytes, ShareNames.PercentOf(use), ShareText.WarningOf(use))),
+            StalledOrders: agreed.StalledOrders.Select(order =>
+                new StalledOrderRow(order.Topic.Name, PlainText.Escape(order.Topic.Name), order.Seconds)));
+    }
+
+    public async Task<StatusConsensus> AgreedAsync(CancellationToken cancellationToken)
+    {
+        await KeepAsking().WaitAsync(cancellationToken);
+        return new StatusConsensus(_answers.Select(answer => answer.Status), Size);
     }
 
     public async ValueTask DisposeAsync()

@@ -29,7 +29,7 @@ internal sealed class TopicViews(BftClient client, TimeProvider time)
         return new TopicsAnswer(listing.Page.Next, listing.Own, listing.HasMoreOwn, rows);
     }
 
-    public async Task<Answer> OneAsync(string name, GroupViews groups, CancellationToken cancellationToken)
+    public async Task<Answer> OneAsync(string name, GroupViews groups, StatusHistory status, CancellationToken cancellationToken)
     {
         string missing = $"There is no topic named “{PlainText.Escape(name)}”.";
         if (Topic.WhyIllegal(name) is { } why)
@@ -59,6 +59,7 @@ internal sealed class TopicViews(BftClient client, TimeProvider time)
             Source: EntryFields.NameOf(rules.Source),
             Keeps: PlainText.Escape(EntryFields.RetentionOf(entry, cluster, topic)),
             IsOrdered: cluster.OrderOf(topic) is not null,
+            WhyStalled: cluster.OrderOf(topic) is null ? null : await WhyStalledAsync(topic, status, cancellationToken),
             StreamCount: streams.Count,
             Streams: streams.OrderByDescending(stream => stream.Messages).ThenBy(stream => stream.Stream).Take(StreamsMax)
                 .Select(stream => new TopicStreamRow(
@@ -103,6 +104,15 @@ internal sealed class TopicViews(BftClient client, TimeProvider time)
         }
 
         throw new BadHttpRequestException("The witnesses do not have this message. Retention may have deleted it.", StatusCodes.Status404NotFound);
+    }
+
+    /// <summary>The witnesses have waited for a cut already, so the page need not.</summary>
+    private async Task<string?> WhyStalledAsync(Topic topic, StatusHistory status, CancellationToken cancellationToken)
+    {
+        StatusConsensus agreed = await status.AgreedAsync(cancellationToken);
+        return agreed.StalledOrders.Any(order => order.Topic == topic)
+            ? (await OrderSurvey.TakeAsync(client, topic, hasWaited: true, cancellationToken)).WhyStalled
+            : null;
     }
 
     private async Task<TopicRow[]> RowsAsync(

@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using Bft.Cli.Output;
+using Bft.Wire.Frames;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace Bft.Cli.Monitoring;
@@ -58,6 +59,16 @@ internal sealed record ClusterStatusEvent(
     int Serving,
     int Quorum,
     long Epoch,
-    IEnumerable<TopicSizeJson> LargestTopics) : JsonEvent("cluster");
+    IEnumerable<TopicSizeJson> LargestTopics,
+    IEnumerable<ShareJson> Shares,
+    IEnumerable<StalledOrderJson> StalledOrders) : JsonEvent("cluster");
+
+internal sealed record ShareJson(string Kind, string? Owner, string? Sender, string? Topic, long UsedBytes, long LimitBytes)
+{
+    public static ShareJson Of(ShareUse use) =>
+        new(use.Kind, use.Owner is "" ? null : use.Owner, use.Sender is "" ? null : use.Sender, use.Topic?.Name, use.UsedBytes, use.LimitBytes);
+}
+
+internal sealed record StalledOrderJson(string Topic, long Seconds);
 
 internal sealed record TopicSizeJson(string Topic, long Bytes);

@@ -18,6 +18,10 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers, D
 
     private const int ShownBytesMin = 1_000_000;
 
+    /// <summary>More shares are shown only if they are half used.</summary>
+    private const int SharesShown = 5;
+
+    private readonly StatusConsensus _agreed = new(answers.Select(answer => answer.Status), cluster.Committee.Size);
     private readonly int _answering = answers.Count(answer => answer.Status is not null);
     private readonly int _serving = answers.Count(answer => answer.Status is { State: WitnessState.Serving });
     private readonly int _full = answers.Count(answer => answer.Status is { State: WitnessState.Serving, IsDiskFull: true });
@@ -69,6 +73,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers, D
                     + "Some stored messages may be unreadable."
             : $"[green]✓[/] {_answering} of {answers.Length} witnesses answered and {_serving - _full} can acknowledge batches; "
                 + $"a quorum is {Quorum}.");
+        ShowStalledOrders(console);
         console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  The committee is in epoch {cluster.Committee.Epoch.Value}."));
         if (LargestTopics().Where(size => size.Bytes >= ShownBytesMin).Take(3).ToArray() is [_, ..] largest)
         {
@@ -76,6 +81,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers, D
             console.WriteLine($"  The largest topics that this identity may see: {string.Join(", ", sizes)}.");
         }
 
+        ShowShares(console);
         foreach (WitnessHealth telling in answers.Where(answer => answer.Status is { Text.Length: > 0 }))
         {
             console.MarkupLine(string.Create(CultureInfo.InvariantCulture, $"  [yellow]Witness {telling.Witness.Value}: {PlainText.Escape(telling.Status!.Text).EscapeMarkup()}.[/]"));
@@ -113,7 +119,34 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers, D
             Serving: _serving,
             Quorum: Quorum,
             Epoch: cluster.Committee.Epoch.Value,
-            LargestTopics: LargestTopics().Select(size => new TopicSizeJson(size.Topic.Name, size.Bytes))));
+            LargestTopics: LargestTopics().Select(size => new TopicSizeJson(size.Topic.Name, size.Bytes)),
+            Shares: _agreed.Shares.Select(ShareJson.Of),
+            StalledOrders: _agreed.StalledOrders.Select(order => new StalledOrderJson(order.Topic.Name, order.Seconds))));
+    }
+
+    private void ShowStalledOrders(IAnsiConsole console)
+    {
+        foreach (StalledOrder order in _agreed.StalledOrders)
+        {
+            string line = PlainText.Escape(
+                $"The order of '{order.Topic}' has been stalled for {Amounts.Age(now.AddSeconds(-Math.Min(order.Seconds, int.MaxValue)), now)}, "
+                + $"so its readers wait. `bft order status {Screen.Quoted(order.Topic.Name)}` says why.");
+            console.MarkupLine($"[red]✗ {line.EscapeMarkup()}[/]");
+        }
+    }
+
+    private void ShowShares(IAnsiConsole console)
+    {
+        ShareUse[] shown = [.. _agreed.Shares.Where((use, rank) => use.IsHalfUsed || (rank < SharesShown && use.UsedBytes > 0))];
+        foreach (ShareUse use in shown)
+        {
+            console.WriteLine($"  Disk use: {ShareText.LineOf(use)}.");
+        }
+
+        foreach (string warning in shown.Select(ShareText.WarningOf).OfType<string>())
+        {
+            console.MarkupLine($"  [yellow]{warning.EscapeMarkup()}[/]");
+        }
     }
 
     /// <summary>Each size is one that f + 1 witnesses reach, so that a liar cannot point an operator to the wrong topic.</summary>

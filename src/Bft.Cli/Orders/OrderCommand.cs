@@ -2,10 +2,14 @@ using System.CommandLine;
 using Bft.Cli.Clusters;
 using Bft.Cli.Directories;
 using Bft.Cli.Help;
+using Bft.Cli.Monitoring;
 using Bft.Cli.Output;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Crypto;
+using Bft.Node;
+using Bft.Protocol.Model;
+using Bft.Wire.Frames;
 
 namespace Bft.Cli.Orders;
 
@@ -126,18 +130,29 @@ internal static class OrderCommand
             session.Say("This identity may use no ordered topic. `bft topic add TOPIC --ordered` makes one.");
         }
 
+        StatusConsensus witnesses = await DirectoryRun.ReadAsync(session, connection, stop => StatusConsensus.AskAsync(connection.Client, stop));
         bool isStalled = false;
         foreach (string topic in topics)
         {
             OrderStatus status = await StatusOfAsync(session, connection, topic);
-            Show(session, connection.Cluster, topic, status);
+            Show(session, connection.Cluster, topic, status, SharesOf(connection.Cluster, topic, witnesses));
             isStalled |= status.WhyStalled is not null;
         }
 
         return isStalled ? ExitCode.UnderQuorum : ExitCode.Ok;
     }
 
-    private static void Show(Session session, ClusterFile cluster, string topic, OrderStatus status)
+    /// <summary>Returns the shares in which a topic's records count, together with those of its owner's other orders.</summary>
+    private static ShareUse[] SharesOf(ClusterFile cluster, string topic, StatusConsensus witnesses)
+    {
+        TopicRules records = cluster.RulesOf(new Topic(BuiltInTopics.Order + topic));
+        string stored = records.EnforcedPromise is null ? ShareNames.Orders : ShareNames.AppendOnlyOrders;
+        bool isHeld = cluster.RulesOf(new Topic(topic)).Consumers is not [];
+        return [.. witnesses.Shares.Where(use => use.Owner == records.Owner?.Name
+            && (use.Kind == stored || (isHeld && use.Kind == ShareNames.NeededOrders)))];
+    }
+
+    private static void Show(Session session, ClusterFile cluster, string topic, OrderStatus status, ShareUse[] shares)
     {
         session.Event(new OrderEvent(
             Topic: topic,
@@ -159,13 +174,15 @@ internal static class OrderCommand
             AbsentOrderers: status.AbsentOrderers.Select(one => new AbsentOrdererJson(cluster.LabelOf(one.Key), one.Value)),
             NextOrderers: status.NextOrderers.Select(cluster.LabelOf),
             Successors: status.Successors.Select(cluster.LabelOf),
-            FormerOrderers: status.FormerOrderers.Select(cluster.LabelOf)));
+            FormerOrderers: status.FormerOrderers.Select(cluster.LabelOf),
+            Shares: shares.Select(ShareJson.Of)));
         session.Answer(TerminalText.Lines(
         [
             $"Topic: {topic}", $"Order: {status.Id}",
             $"Ordered: {Counted.Batches(status.OrderedBatches)} in {Counted.Of(status.Height, "cut", "cuts")}",
             $"Waiting: {(status.WaitingBatches is { } waiting ? Counted.Batches(waiting) : "unknown without the right to read the topic")}",
             $"Leader: {cluster.LabelOf(status.Leader)}, in term {status.Term}; a quorum is {status.Quorum} of {status.Orderers.Count}",
+            .. shares.Select(use => $"Disk use: {ShareText.LineOf(use)}"),
         ]));
         TextTable table = new("ORDERER", "CUTS", "LAST RECORD");
         foreach (OrdererInfo orderer in status.Orderers)
@@ -183,6 +200,11 @@ internal static class OrderCommand
         if (ReplacementOf(cluster, topic, status) is { } replacement)
         {
             session.Answer(replacement);
+        }
+
+        foreach (string warning in shares.Select(ShareText.WarningOf).OfType<string>())
+        {
+            session.Answer(warning);
         }
 
         if (status.WhyStalled is { } reason)

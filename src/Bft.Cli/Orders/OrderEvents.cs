@@ -1,3 +1,4 @@
+using Bft.Cli.Monitoring;
 using Bft.Cli.Output;
 
 namespace Bft.Cli.Orders;
@@ -17,7 +18,8 @@ internal sealed record OrderEvent(
     IEnumerable<AbsentOrdererJson> AbsentOrderers,
     IEnumerable<string> NextOrderers,
     IEnumerable<string> Successors,
-    IEnumerable<string> FormerOrderers) : JsonEvent("order");
+    IEnumerable<string> FormerOrderers,
+    IEnumerable<ShareJson> Shares) : JsonEvent("order");
 
 internal sealed record OrdererJson(string? Name, string Key, long Cuts, string? LastRecord, bool Approved);
 

@@ -44,7 +44,10 @@ internal sealed class WitnessDriver
     {
         _repairs = new Repairs(journal, store, outputs, () => role.Sources);
         _unconfirmed = new UnconfirmedInputs(certificate => role.Believes(certificate, _effects));
-        Growth = new GrowthWatch(() => [.. role.UsedLimits(), .. Directory?.UsedLimits ?? []], outputs.Log);
+        Growth = new GrowthWatch(() => [.. role.UsedLimits(), .. Directory?.UsedLimits ?? []], outputs.Log)
+        {
+            Shares = () => Quotas?.Ledger.Uses ?? [],
+        };
         _delayedAcks = new DelayedAcks(store);
         _replicatedEnd = role.Floors.ReplicatedEnd;
         role.FetchOnlyIf(stream => Space?.HasRoomFor(stream) != false);

@@ -1,15 +1,24 @@
+using Bft.Protocol.Model;
 using Bft.Protocol.Witnessing;
+using Bft.Wire.Frames;
 using Microsoft.Extensions.Logging;
 
 namespace Bft.Node;
 
-/// <summary>Shows the limits that only grow, long before they refuse anything. The core's thread ticks it, and any thread reads it.</summary>
+/// <summary>Shows the limits that only grow and the shares of the disk, long before they refuse or delete anything.</summary>
+/// <remarks>The core's thread ticks it, and any thread reads it.</remarks>
 internal sealed class GrowthWatch(Func<LimitUse[]> measure, ILogger log)
 {
     private const int IntervalTicks = 250;
 
+    /// <summary>A share's use goes down too. It must fall below this before the log warns of the same tenth again.</summary>
+    private const double RelievedRatio = 0.4;
+
     private volatile LimitUse[] _uses = [];
+    private Dictionary<(string, string, string, Topic?), int> _loggedTenths = []; // bound: the ledger's shares
     private long _ticks;
+
+    public Func<IEnumerable<ShareUse>> Shares { get; init; } = static () => [];
 
     public IReadOnlyList<LimitUse> Uses => _uses;
 
@@ -32,6 +41,26 @@ internal sealed class GrowthWatch(Func<LimitUse[]> measure, ILogger log)
                 log.LimitHalfUsed(Describe(use, $"The key {use.Key}"));
             }
         }
+
+        LogShares();
+    }
+
+    private void LogShares()
+    {
+        Dictionary<(string, string, string, Topic?), int> logged = [];
+        foreach (ShareUse use in Shares().Where(use => use.Ratio >= RelievedRatio))
+        {
+            int before = _loggedTenths.GetValueOrDefault(use.Id);
+            int tenths = (int)(10 * Math.Min(1, use.Ratio));
+            if (use.IsHalfUsed && tenths > before)
+            {
+                log.ShareHalfUsed(ShareNames.WarningOf(use));
+            }
+
+            logged[use.Id] = Math.Max(before, tenths);
+        }
+
+        _loggedTenths = logged;
     }
 
     private static string Describe(LimitUse use, string key) => use.Limit switch

@@ -176,6 +176,9 @@ internal static partial class LogEvents
         + "it for all.")]
     public static partial void SharesExceedDisk(this ILogger log, long sharesMiB, long usableMiB);
 
+    [LoggerMessage(514, LogLevel.Warning, "{Use}.")]
+    public static partial void ShareHalfUsed(this ILogger log, string use);
+
     [LoggerMessage(600, LogLevel.Error,
         "Segments stay on the local disk until the object store works again. {Reason}")]
     public static partial void StoreFailing(this ILogger log, string reason);
@@ -291,4 +294,11 @@ internal static partial class LogEvents
         "{Count} entries of the directory are closed, because their last change no longer counts. Among them are {Entries}. "
         + "`bft directory show` lists them, and says how an admin opens them.")]
     public static partial void EntriesClosed(this ILogger log, int count, string entries);
+
+    [LoggerMessage(810, LogLevel.Warning,
+        "The order of '{Topic}' is stalled, so its messages get no positions and its readers wait. `bft order status` says why.")]
+    public static partial void OrderStalled(this ILogger log, string topic);
+
+    [LoggerMessage(811, LogLevel.Information, "The order of '{Topic}' is no longer stalled.")]
+    public static partial void OrderResumed(this ILogger log, string topic);
 }

@@ -25,6 +25,14 @@ internal sealed class NodeGauges(Meter meter, StatusReport report)
             "bft_limit_used_ratio",
             () => report.Growth.Uses.Select(use => new Measurement<double>((double)use.Used / use.Max, NodeInstruments.Tag("limit", use.Limit))),
             description: "The used part of a limit that only grows, from 0 to 1. For key_streams, that of the key with the most.");
+        meter.CreateObservableGauge(
+            "bft_share_used_ratio",
+            () => report.Ledger.Uses.GroupBy(use => use.Kind, StringComparer.Ordinal)
+                .Select(kind => new Measurement<double>(kind.Max(use => use.Ratio), [new("share", kind.Key)])),
+            description: "The used part of the fullest share of retainBytes of each kind. 1 means full. bft status names the share.");
+        Gauge("bft_orders_stalled", "Ordered topics whose batches have waited for 10 s without a cut.", () => report.Orders.Stalled.Count);
+        Gauge("bft_orders_stalled_seconds", "How long the longest of those stalls has lasted, or 0.", () =>
+            report.Orders.Stalled.Select(order => order.Seconds).DefaultIfEmpty().Max());
         Gauge("bft_directory_ignored", "Records of admins, and streams of other keys, that the directory ignores.", () =>
             report.IgnoredRecords);
         Gauge("bft_witnesses", "The number of witnesses in the cluster.", () => committee().Size.Count);

@@ -30,6 +30,8 @@ internal sealed class StatusReport(
     /// <summary>Null unless the witness uses an object store.</summary>
     public Tiering? Tiering { get; init; }
 
+    public required OrderStalls Orders { get; init; }
+
     public GrowthWatch Growth => driver.Growth;
 
     public DiskSpace Space => driver.Space!;
@@ -49,7 +51,7 @@ internal sealed class StatusReport(
         TopicVisibility visibility = new(identity.Cluster, key);
         StreamStatus[] streams =
             [.. store.Streams.Where(log => visibility.MaySee(log.Header)).Take(FrameLimits.StatusStreamsMax + 1).Select(StatusOf)];
-        return Summary() with
+        return BriefFor(key) with
         {
             Streams = [.. streams.Take(FrameLimits.StatusStreamsMax)],
             IsStreamsTruncated = streams.Length > FrameLimits.StatusStreamsMax,
@@ -62,7 +64,22 @@ internal sealed class StatusReport(
         };
     }
 
-    /// <summary>Without the streams.</summary>
+    /// <summary>The status without the streams, and with the shares and stalled orders that this key may know of.</summary>
+    public StatusFrame BriefFor(PublicKey key)
+    {
+        ClusterFile cluster = identity.Cluster;
+        ShareVisibility shares = new(cluster, key);
+        return Summary() with
+        {
+            Shares = [.. Ledger.Uses.Where(shares.MaySee).OrderByDescending(use => use.Ratio).Take(StatusFrame.SharesMax)],
+            StalledOrders = [.. Orders.Stalled.Where(MayListRecords).Take(StatusFrame.StalledOrdersMax)],
+        };
+
+        bool MayListRecords(StalledOrder order) => cluster.Committee.IndexOf(key) is not null
+            || cluster.RulesOf(new Topic(BuiltInTopics.Order + order.Topic.Name)).MayList(key);
+    }
+
+    /// <summary>What every client may know.</summary>
     public StatusFrame Summary()
     {
         (WitnessState state, bool hasReloadFailed) = (State, reload.HasFailed);

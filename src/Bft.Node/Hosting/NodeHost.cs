@@ -170,7 +170,12 @@ internal static class NodeHost
         };
         peers.OnEnded = catchUp.Disconnect;
         NodeLoad load = new(instruments, admissions, mailbox, driver, store);
-        StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload, load, time) { Tiering = tiering };
+        OrderStalls orders = new(store, () => identity.Cluster, log);
+        StatusReport status = new(identity, options.DataDirectory, run, store, driver, peers, stalls, reload, load, time)
+        {
+            Tiering = tiering,
+            Orders = orders,
+        };
         NodeGauges gauges = new(instruments.Meter, status);
         gauges.Register(() => identity.Committee, driver.Recorded, load, limiter, lines);
         gauges.Register(core);
@@ -201,6 +206,7 @@ internal static class NodeHost
         Task background = Task.WhenAll(((Task[])
         [
             inPlace,
+            lifetime.EverySecondAsync(orders.Look),
             scrub.RunAsync(lifetime.Stopping),
             tiering?.RunAsync(journal.Journal, store, space, mailbox, lifetime) ?? Task.CompletedTask,
             offers.RunAsync(mailbox, lifetime.Stopping),

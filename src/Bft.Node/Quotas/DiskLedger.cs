@@ -25,6 +25,9 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
     /// <summary>The shares as they were last measured. Those of U3 and A4 exist only while something counts in them.</summary>
     public IEnumerable<Share> Shares => _stored.Concat(_needed).Concat(_appendOnly.Values);
 
+    /// <summary>The shares of a <c>retainBytes</c>, as operators see them.</summary>
+    public IEnumerable<ShareUse> Uses => Shares.Select(ShareNames.UseOf).OfType<ShareUse>();
+
     /// <summary>About what each topic takes of the disk now, with its statements and certificates.</summary>
     public IEnumerable<TopicSize> TopicSizes =>
         store.TopicNames.Select(topic => new TopicSize(topic, store.StoredIn(topic).Sum(log => log.StoredBytes)));

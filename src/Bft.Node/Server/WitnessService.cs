@@ -104,7 +104,7 @@ internal sealed class WitnessService(
             {
                 AuthenticatedCaller session = await sessions.OpenAsync(requestStream, responseStream, isForPeers: false, context, over, isForAnyEpoch: true);
                 bool isBrief = context.GetHttpContext().Request.Headers.ContainsKey(WitnessClient.WithoutStreamsHeader);
-                await responseStream.WriteAsync(isBrief ? status.Summary() : status.For(session.Client), over);
+                await responseStream.WriteAsync(isBrief ? status.BriefFor(session.Client) : status.For(session.Client), over);
             },
             context.CancellationToken);
 

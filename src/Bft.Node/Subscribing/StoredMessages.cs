@@ -5,7 +5,7 @@ using Bft.Wire.Frames;
 
 namespace Bft.Node;
 
-/// <summary>Decodes a stored body as a reader would. A witness does that only for mail (M1) and copies (M3).</summary>
+/// <summary>Decodes a stored body as a reader would. A witness does that only for mail (M1), copies (M3) and orders (O16, O17).</summary>
 internal static class StoredMessages
 {
     /// <summary>The messages refer to the body's memory.</summary>

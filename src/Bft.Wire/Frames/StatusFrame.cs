@@ -74,6 +74,8 @@ internal readonly record struct TopicSize(Topic Topic, long Bytes);
 public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, string Text = "") : IStatusReply
 {
     internal const int LargestTopicsMax = 8;
+    internal const int SharesMax = 64;
+    internal const int StalledOrdersMax = 64;
 
     /// <summary>Tags, lengths and values of a stream's id, the shortest topic, the key and the incarnation.</summary>
     private const int StreamBytesMin = 2 + Digest.Length + 3 + 2 + PublicKey.Length + 2 + Incarnation.Length;
@@ -128,6 +130,12 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
 
     internal IReadOnlyList<TopicSize> LargestTopics { get; init; } = [];
 
+    /// <summary>The fullest of the shares that the asking key may know of.</summary>
+    internal IReadOnlyList<ShareUse> Shares { get; init; } = [];
+
+    /// <summary>The longest stalls in the topics that the asking key may list or use.</summary>
+    internal IReadOnlyList<StalledOrder> StalledOrders { get; init; } = [];
+
     FrameKind IFrame.Kind => FrameKind.Status;
 
     void IFrame.Write(ref FieldWriter writer) => writer.Fields(new V1.Status
@@ -161,6 +169,8 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
         DiskFull = IsDiskFull,
         RoomBytes = (ulong)RoomBytes,
         LargestTopics = { LargestTopics.Select(size => new V1.TopicSize { Topic = size.Topic.Name, Bytes = (ulong)size.Bytes }) },
+        Shares = { Shares.Select(use => use.ToMessage()) },
+        StalledOrders = { StalledOrders.Select(order => order.ToMessage()) },
     });
 
     internal static StatusFrame? Read(in ReadOnlySequence<byte> bytes)
@@ -192,6 +202,8 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
             && bytes.TryList(10, FrameLimits.StatusPeersMax, 0, TryPeer, out PeerStatus[] peers)
             && bytes.TryList(11, FrameLimits.StatusStreamsMax, StreamBytesMin, TryStream, out StreamStatus[] streams)
             && bytes.TryList(36, LargestTopicsMax, 0, TrySize, out TopicSize[] largest)
+            && bytes.TryList(37, SharesMax, 0, ShareUse.TryRead, out ShareUse[] shares)
+            && bytes.TryList(38, StalledOrdersMax, 0, StalledOrder.TryRead, out StalledOrder[] stalled)
             ? new StatusFrame(index, (WitnessState)state, words)
             {
                 Run = new Run(run),
@@ -212,6 +224,8 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 IsDiskFull = diskFull,
                 RoomBytes = room,
                 LargestTopics = largest,
+                Shares = shares,
+                StalledOrders = stalled,
             }
             : null;
     }

@@ -45,7 +45,7 @@ public sealed class StatusViewTests
         Assert.Equal(
             $$"""
             {"event":"witness","witness":2,"address":"{{file.Witnesses[2].Address.Authority}}","reachable":true,"roundTripMs":17,"state":"not acking","epoch":18,"text":"why","reloadFailed":true,"run":"0000000000000001","mark":2,"startedUnixMs":3,"journalBytes":4,"evidence":5,"streamCount":6,"damaged":7,"repaired":8,"signatures":9,"verifications":10,"flushes":11,"pauseMicroseconds":12,"allocatedBytes":13,"behindBatches":0,"queueLength":0,"diskFull":false,"roomBytes":0,"peers":[{"witness":1,"connected":true,"lastHeardMs":14}],"streams":[{"stream":"{{stream}}","topic":"news","publisher":"{{publisher}}","tip":15,"floor":16}]}
-            {"event":"cluster","cluster":"{{file.Genesis.Cluster}}","name":"test","witnesses":1,"answering":1,"serving":0,"quorum":3,"epoch":0,"largestTopics":[]}
+            {"event":"cluster","cluster":"{{file.Genesis.Cluster}}","name":"test","witnesses":1,"answering":1,"serving":0,"quorum":3,"epoch":0,"largestTopics":[],"shares":[],"stalledOrders":[]}
 
             """,
             Encoding.UTF8.GetString(output.ToArray()));
@@ -90,6 +90,30 @@ public sealed class StatusViewTests
 
         Assert.Contains(line, written.ToString(), StringComparison.Ordinal);
         Assert.Equal(code, (int)view.Code);
+    }
+
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(2, true)]
+    public void O17_a_stalled_order_and_a_filling_share_need_the_word_of_a_correct_witness(int reporting, bool isShown)
+    {
+        using TestCluster cluster = new();
+        using StringWriter written = new();
+        IAnsiConsole console = AnsiConsole.Create(new AnsiConsoleSettings { Out = new AnsiConsoleOutput(written), Ansi = AnsiSupport.No });
+        console.Profile.Width = 300;
+        StatusFrame calm = new(default, WitnessState.Serving);
+        StatusFrame alarmed = calm with
+        {
+            Shares = [new ShareUse("append_only_orders", "acme", "globex", null, 600, 1000), new ShareUse("later[x]", "acme", "", null, 9, 10)],
+            StalledOrders = [new StalledOrder(new Topic("bids"), long.MaxValue), new StalledOrder(new Topic("bids"), 42)],
+        };
+        WitnessHealth[] answers =
+            [.. Enumerable.Range(0, 4).Select(index => new WitnessHealth(new WitnessIndex(index), index < reporting ? alarmed : calm, null, default))];
+
+        new StatusView(cluster.Folder.Load(), answers, DateTimeOffset.UtcNow).Show(console);
+
+        string[] lines = ["✗ The order of 'bids' has been stalled", "60 % used (acme: records of append-only orders from globex)", "(acme: later[x])"];
+        Assert.All(lines, line => Assert.Equal(isShown, written.ToString().Contains(line, StringComparison.Ordinal)));
     }
 
     [Fact]

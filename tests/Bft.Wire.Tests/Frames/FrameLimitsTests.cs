@@ -159,6 +159,21 @@ public class FrameLimitsTests
     }
 
     [Fact]
+    public void A_status_has_a_bounded_number_of_shares_and_stalled_orders()
+    {
+        ShareUse[] shares = [new("orders", "acme", "globex", null, 5, 7), new("needed_in_topic", "", "", new Topic("jobs"), 9, 8)];
+        StatusFrame sent = new(default, WitnessState.Serving) { Shares = shares, StalledOrders = [new(new Topic("bids"), 42)] };
+
+        StatusFrame status = Assert.IsType<StatusFrame>(RoundTrip<IStatusReply>(sent));
+
+        Assert.Equal(shares, status.Shares);
+        Assert.Equal(sent.StalledOrders, status.StalledOrders);
+        Assert.IsType<MalformedFrame>(RoundTrip<IStatusReply>(sent with { Shares = Many(shares[0], StatusFrame.SharesMax + 1) }));
+        Assert.IsType<MalformedFrame>(
+            RoundTrip<IStatusReply>(sent with { StalledOrders = Many(sent.StalledOrders[0], StatusFrame.StalledOrdersMax + 1) }));
+    }
+
+    [Fact]
     public void A_reason_of_a_later_version_is_unknown()
     {
         RefusalFrame refusal = Assert.IsType<RefusalFrame>(Decode<IPublishReply>(Proto.Field(8, [.. Proto.Field(1, new byte[32]), 0x18, 0x81, 0x02])));

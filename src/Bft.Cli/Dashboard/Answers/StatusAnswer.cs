@@ -7,7 +7,13 @@ internal sealed record StatusAnswer(
     int Quorum,
     long Epoch,
     IEnumerable<WitnessRow> Witnesses,
-    IEnumerable<LoadSample> Samples) : Answer;
+    IEnumerable<LoadSample> Samples,
+    IEnumerable<ShareRow> Shares,
+    IEnumerable<StalledOrderRow> StalledOrders) : Answer;
+
+internal sealed record ShareRow(string Title, long UsedBytes, long LimitBytes, string Percent, string? Warning);
+
+internal sealed record StalledOrderRow(string Topic, string Shown, long Seconds);
 
 internal sealed record WitnessRow(
     int Index,

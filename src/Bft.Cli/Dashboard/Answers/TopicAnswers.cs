@@ -9,6 +9,7 @@ internal sealed record TopicAnswer(
     string Source,
     string Keeps,
     bool IsOrdered,
+    string? WhyStalled,
     int StreamCount,
     IEnumerable<TopicStreamRow> Streams) : Answer;
 

@@ -25,6 +25,7 @@ import { rateOf, readersOf } from "./topics.js";
  * @property {string} source
  * @property {string} keeps
  * @property {boolean} isOrdered
+ * @property {string | null} whyStalled
  * @property {number} streamCount
  * @property {Stream[]} streams
  */
@@ -46,7 +47,11 @@ export function openTopic(visit, name) {
     }
     update(streams, [topic.streamCount > 0 && streamsCard(topic)]);
     return topic;
-  }, (topic) => [half(figuresCard(topic)), half(rightsCard(topic))]);
+  }, (topic) => [
+    topic.whyStalled && html("p", { id: "stall", class: "banner bad" }, `The order is stalled, so its readers wait. ${topic.whyStalled}`),
+    half(figuresCard(topic)),
+    half(rightsCard(topic)),
+  ]);
   return [...parts, messages, streams];
 }
 
