@@ -166,7 +166,8 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
         string reason = active < quorum
             ? $"Only {active} of its {orderers.Length} orderers are at work, and it needs {quorum}. Start `bft order run` for {names}, or read their logs."
             : "Enough of its orderers are at work, but they have not agreed on a cut yet. Their logs say why.";
-        bool hasShare = client.Cluster.RulesOf(records).EnforcedPromise is not null && client.Cluster.Directory.OwnerOf(topic)?.RetainBytes is not null;
+        TopicRules rules = client.Cluster.RulesOf(records);
+        bool hasShare = (rules.EnforcedPromise is not null || rules.Holders is not []) && rules.Owner?.RetainBytes is not null;
         return PlainText.Escape(hasShare ? $"{reason} They also wait while their records fill the owner's retainBytes." : reason);
 
         string NamesOf(IEnumerable<PublicKey> keys) => string.Join(", ", keys.Select(client.Cluster.LabelOf));

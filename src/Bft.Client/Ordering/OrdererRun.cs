@@ -20,6 +20,7 @@ internal sealed class OrdererRun
     private readonly OrderGenesis _order;
     private readonly OrdererStore _store;
     private readonly Orderer _orderer;
+    private readonly PositionReports _placed;
     private readonly Lock _gate = new();
     private readonly Signal _changed = new();
     private readonly Dictionary<PublicKey, long> _reportedAtMs = []; // bound: the keys that may write
@@ -32,6 +33,7 @@ internal sealed class OrdererRun
         _client = client;
         _order = order;
         _store = store;
+        _placed = new PositionReports(client, order.Topic, BuiltInTopics.OrderConsumer);
         OrderHost host = new(client, order, WithoutBodies, CancellationToken.None);
         _orderer = new Orderer(host.Chain, client.Committees.Current.Session.Signer, store.Saved, host.ClosedUpTo)
         {
@@ -92,6 +94,20 @@ internal sealed class OrdererRun
         }
 
         _changed.Set();
+    }
+
+    /// <summary>O16: tells the witnesses which slots have positions, if the topic has consumers.</summary>
+    public Task ReportPlacedAsync(CancellationToken cancellationToken)
+    {
+        Frontier frontier;
+        lock (_gate)
+        {
+            frontier = _orderer.Frontier;
+        }
+
+        // A position outlasts a restore (O7), so nothing has to be checked before the report is sent.
+        IEnumerable<Slot> ends = frontier.Streams.Select(run => new Slot(run.Stream.Id, run.End));
+        return _placed.SendAsync(generation: 0, ends, beforeSending: static () => { }, cancellationToken);
     }
 
     /// <summary>Runs until it is stopped or fails.</summary>

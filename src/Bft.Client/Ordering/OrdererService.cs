@@ -59,6 +59,7 @@ internal sealed class OrdererFigures
 internal sealed class OrdererService(BftClient client)
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(1);
 
     private readonly ConcurrentDictionary<Digest, OrdererRun> _runs = new();
     private readonly Dictionary<Digest, (CancellationTokenSource Stop, Task Task)> _tasks = []; // bound: the calls of one key
@@ -98,20 +99,22 @@ internal sealed class OrdererService(BftClient client)
         using DirectoryLock taken = DirectoryLock.TryTake(folder) ?? throw new OrdererInUseException(folder);
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task following = FollowDirectoryAsync(ending.Token);
+        Task reporting = ReportPlacedAsync(ending.Token);
         try
         {
             while (true)
             {
                 Task changed = client.NextDirectory();
                 await UpdateAsync(folder).ConfigureAwait(false);
-                Task woken = await Task.WhenAny([changed, following, .. _tasks.Values.Select(one => one.Task)]).ConfigureAwait(false);
+                Task woken = await Task.WhenAny([changed, following, reporting, .. _tasks.Values.Select(one => one.Task)]).ConfigureAwait(false);
                 await woken.ConfigureAwait(false);
             }
         }
         finally
         {
             await ending.CancelAsync().ConfigureAwait(false);
-            await Task.WhenAll([following, .. _tasks.Keys.ToArray().Select(StopAsync)]).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll([following, reporting, .. _tasks.Keys.ToArray().Select(StopAsync)])
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -138,6 +141,26 @@ internal sealed class OrdererService(BftClient client)
             }
 
             await Task.Delay(RetryDelay, client.Time, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>O16: the topics take turns, so that the reports need only one of the key's calls.</summary>
+    private async Task ReportPlacedAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            await Task.Delay(ReportInterval, client.Time, cancellationToken).ConfigureAwait(false);
+            foreach (OrdererRun run in _runs.Values.Where(run => !run.HasStopped))
+            {
+                try
+                {
+                    await run.ReportPlacedAsync(cancellationToken).ConfigureAwait(false);
+                }
+                catch (BftException)
+                {
+                    // The witnesses keep more until the next report.
+                }
+            }
         }
     }
 

@@ -19,6 +19,9 @@ internal static class BuiltInTopics
     /// <summary>O1: the records of an ordered topic. They follow that topic, and not a client or group as the others do.</summary>
     public const string Order = "$bft/order/";
 
+    /// <summary>O16: the name under which a topic's order counts as one of its consumers. No client or group can have it.</summary>
+    public const string OrderConsumer = "$bft/order";
+
     /// <summary>M2: the unread mail that one organisation may have in a mailbox without a <c>retainBytes</c>.</summary>
     public const long UnreadBytesMax = 64_000_000;
 

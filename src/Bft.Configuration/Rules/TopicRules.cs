@@ -34,6 +34,13 @@ internal sealed class TopicRules(ClusterRules cluster, Topic topic)
     /// <summary>U1: the clients, and the groups as <c>group/NAME</c>, for which the topic keeps its messages.</summary>
     public IReadOnlyList<string> Consumers => Policy?.UntilDone ?? [];
 
+    /// <summary>U3, O16: all for whom a witness keeps the topic's batches. They differ from the consumers only where there is an order.</summary>
+    public IReadOnlyList<string> Holders => field ??= HoldersWith(Consumers);
+
+    /// <summary>O16: the rules of the ordered topic whose records this topic has, or null if it has none.</summary>
+    public TopicRules? Ordered =>
+        BuiltInTopics.OrderedBy(topic.Name) is { } name && cluster.Directory.OrderOf(name) is not null ? cluster.Of(new Topic(name)) : null;
+
     /// <summary>U1: the subjects that the owner has given to the groups among the consumers.</summary>
     public IReadOnlyList<GroupSubject> Subjects
     {
@@ -126,14 +133,27 @@ internal sealed class TopicRules(ClusterRules cluster, Topic topic)
             Bytes = IsBuiltInKeys ? null : terms.RetainBytes,
             Age = terms.RetainAge,
             HistoryAge = terms.RetainHistoryAge,
-            Consumers = terms.Consumers is [] ? RetentionPolicy.KeepAll.Consumers : terms.Consumers,
+            Consumers = HoldersWith(terms.Consumers) is [_, ..] holders ? holders : RetentionPolicy.KeepAll.Consumers,
         };
 
         // U3: without a limit of its own, the topic keeps only what its consumers need.
         // Nobody has asked for that in a mailbox or in dead letters, which name their reader by themselves (M1).
+        // Nor does it hold for an order's records, in which readers must find its end.
         bool keepsOnlyNeeded = own is { Consumers: [_, ..], Bytes: null, Age: null } && !IsState
-            && BuiltInTopics.ReaderOf(topic.Name) is null;
+            && BuiltInTopics.ReaderOf(topic.Name) is null && Ordered is null;
         return keepsOnlyNeeded ? own with { Bytes = 0, HistoryAge = DoneHistoryAge } : own;
+    }
+
+    private IReadOnlyList<string> HoldersWith(IReadOnlyList<string> consumers)
+    {
+        if (Ordered is { } ordered)
+        {
+            // U1: a topic whose list of consumers is void keeps everything, and so its records have a holder that never moves.
+            bool isVoid = ordered.Entry is { } entry && cluster.Directory.HasVoidConsumers(entry.Name);
+            return isVoid ? [BuiltInTopics.OrderConsumer] : ordered.Consumers;
+        }
+
+        return consumers is [] || Order is null ? consumers : [.. consumers, BuiltInTopics.OrderConsumer];
     }
 
     private sealed record ChosenEntry(DirectoryTopic? Entry, PolicySource Source);

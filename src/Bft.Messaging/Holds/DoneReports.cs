@@ -4,39 +4,14 @@ using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
 
-/// <summary>U2: tells the witnesses a consumer's positions in one topic. One task at a time uses it.</summary>
-/// <remarks>A witness may have been down, behind or replaced, so all positions are repeated at growing intervals.</remarks>
+/// <summary>U2, B5: tells the witnesses a consumer's positions in one topic, until a restore. One task at a time uses it.</summary>
 internal sealed class DoneReports(BftClient client, Topic topic, string consumer)
 {
-    private const long RepeatMsMin = 4000;
-    private const long RepeatMsMax = 60_000;
-
     private readonly RestoreCheck _restore = new(client);
-    private HashSet<Slot> _sent = []; // bound: the topic's streams
-    private ulong _generation;
-    private long _repeatedAt = long.MinValue;
-    private long _repeatMs = RepeatMsMin;
+    private readonly PositionReports _reports = new(client, topic, consumer);
 
-    public bool IsNamed => client.IsKeptFor(topic, consumer);
+    public bool IsNamed => _reports.IsNamed;
 
-    public async Task SendAsync(ulong generation, IEnumerable<Slot> ends, CancellationToken cancellationToken)
-    {
-        HashSet<Slot> all = IsNamed ? [.. ends] : [];
-        Slot[] changed = [.. generation == _generation ? all.Except(_sent) : all];
-        bool isRepeat = client.Time.MonotonicMs >= _repeatedAt + _repeatMs;
-        await client.ReportDoneAsync(topic, consumer, generation, isRepeat ? all : changed, _restore.ThrowIfRestored, cancellationToken)
-            .ConfigureAwait(false);
-        _sent = all;
-        _generation = generation;
-        if (isRepeat)
-        {
-            _repeatedAt = client.Time.MonotonicMs;
-            _repeatMs = Math.Min(2 * _repeatMs, RepeatMsMax);
-        }
-
-        if (changed.Length > 0)
-        {
-            _repeatMs = RepeatMsMin;
-        }
-    }
+    public Task SendAsync(ulong generation, IEnumerable<Slot> ends, CancellationToken cancellationToken) =>
+        _reports.SendAsync(generation, ends, _restore.ThrowIfRestored, cancellationToken);
 }

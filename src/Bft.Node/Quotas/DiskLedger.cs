@@ -80,7 +80,12 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
         foreach (IGrouping<ShareId, Needed> share in needed.GroupBy(one => Payers.Needed(one.Log.Header, rules)))
         {
             long otherBytes = OtherBytesFor(share.Key, topics, rules.Directory);
-            shares.Add(NeededShare(share.Key, ShareSizes.Of(share.Key, rules.Directory.Ownership, otherBytes), share));
+            Share whole = NeededShare(share.Key, ShareSizes.Of(share.Key, rules.Directory.Ownership, otherBytes), share);
+            shares.Add(whole);
+            if (share.Key.Kind == ShareKind.NeededOrders)
+            {
+                shares.AddRange(PartsOf(whole, share, rules));
+            }
         }
 
         _needed = shares;
@@ -148,11 +153,10 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
 
     private IEnumerable<Share> NeededSharesIn(IGrouping<Topic, Needed> topic, ClusterFile rules)
     {
-        ILookup<ShareId, Needed> senders = topic.ToLookup(one => Payers.InTopic(one.Log.Header, rules));
         if (NeededLimitOf(topic.Key, rules) is { } limit)
         {
             Share whole = NeededShare(new ShareId(ShareKind.NeededInTopic, Topic: topic.Key), limit, topic);
-            return senders.Select(sender => NeededShare(sender.Key, ShareSizes.EqualPart(limit, senders.Count), sender, whole)).Prepend(whole);
+            return PartsOf(whole, topic, rules).Prepend(whole);
         }
 
         // M2: a mailbox's own retainBytes takes the place of this bound.
@@ -160,7 +164,17 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
 #if PLANTED
         isBounded &= !Crypto.Planted.Is("mailbox-unbounded");
 #endif
-        return isBounded ? senders.Select(sender => NeededShare(sender.Key, UnreadBytesMax, sender)) : [];
+        return isBounded ? BySender(topic, rules).Select(sender => NeededShare(sender.Key, UnreadBytesMax, sender)) : [];
+    }
+
+    private static ILookup<ShareId, Needed> BySender(IEnumerable<Needed> streams, ClusterFile rules) =>
+        streams.ToLookup(one => Payers.InTopic(one.Log.Header, rules));
+
+    /// <summary>Divides a share equally between the senders that have needed bytes in it.</summary>
+    private static IEnumerable<Share> PartsOf(Share whole, IEnumerable<Needed> streams, ClusterFile rules)
+    {
+        ILookup<ShareId, Needed> senders = BySender(streams, rules);
+        return senders.Select(sender => NeededShare(sender.Key, ShareSizes.EqualPart(whole.LimitBytes, senders.Count), sender, whole));
     }
 
     /// <summary>A consumer's state is freed by writing more. So a group's has no limit, and a gateway's a distant one.</summary>

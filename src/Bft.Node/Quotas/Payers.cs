@@ -10,11 +10,17 @@ internal static class Payers
     public static readonly Topic Keys = new(BuiltInTopics.Keys.Name);
 
     /// <summary>U3, M2: returns the share of a stream's sender in its topic.</summary>
-    public static ShareId InTopic(StreamHeader stream, ClusterFile cluster) =>
-        new(ShareKind.NeededOfSender, Sender: cluster.Rules.SenderOf(stream), Topic: stream.Topic);
+    /// <remarks>O16: each orderer has its own, so that a faulty one stops only itself.</remarks>
+    public static ShareId InTopic(StreamHeader stream, ClusterFile cluster) => new(
+        ShareKind.NeededOfSender, Sender: cluster.Rules.SenderOf(stream), Topic: stream.Topic,
+        Orderer: BuiltInTopics.OrderedBy(stream.Topic.Name) is null ? default : stream.Publisher);
 
     /// <summary>U3: returns the share of a stream's sender in all such topics of the owner.</summary>
-    public static ShareId Needed(StreamHeader stream, ClusterFile cluster) => AtOwner(NeededKindOf(stream.Topic), stream, cluster);
+    public static ShareId Needed(StreamHeader stream, ClusterFile cluster)
+    {
+        ShareId id = AtOwner(NeededKindOf(stream.Topic), stream, cluster);
+        return id.Kind == ShareKind.NeededOrders ? id with { Sender = null } : id;
+    }
 
     /// <summary>A4: returns the smallest share of a stream in an append-only topic.</summary>
     /// <remarks>O1: the records of orders have shares of their own, so that a message that fills a share still gets its position.</remarks>
@@ -45,7 +51,7 @@ internal static class Payers
         BuiltInTopics.Inbox => ShareKind.NeededMail,
         BuiltInTopics.Dead => ShareKind.NeededDeadLetters,
         BuiltInTopics.Progress or BuiltInTopics.Gateway => ShareKind.NeededState,
-        _ => ShareKind.NeededMessages,
+        _ => BuiltInTopics.OrderedBy(topic.Name) is null ? ShareKind.NeededMessages : ShareKind.NeededOrders,
     };
 
     public static bool IsMailbox(Topic topic) => NeededKindOf(topic) == ShareKind.NeededMail;

@@ -40,6 +40,9 @@ internal enum ShareKind
     /// <summary>The same for dead letters.</summary>
     NeededDeadLetters,
 
+    /// <summary>O16: all senders' records in an owner's orders. Each key has a <see cref="NeededOfSender"/> in each order.</summary>
+    NeededOrders,
+
     // A4: the journal's records of append-only topics.
 
     /// <summary>One sender's messages in an owner's topics.</summary>

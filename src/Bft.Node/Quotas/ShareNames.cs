@@ -23,6 +23,7 @@ internal static class ShareNames
         new(ShareKind.NeededCopies, "needed_copies", "copies that consumers need", "consumers make no more copies"),
         new(ShareKind.NeededMail, "needed_mail", "unread mail", "mail is refused"),
         new(ShareKind.NeededDeadLetters, "needed_dead_letters", "unfinished dead letters", "workers wait"),
+        new(ShareKind.NeededOrders, NeededOrders, "records of orders that consumers need", "those orders wait for their consumers"),
         new(ShareKind.AppendOnly, "append_only", "append-only messages", "publishers are refused"),
         new(ShareKind.AppendOnlyOrders, AppendOnlyOrders, "records of append-only orders", "those orders stall"),
     ];

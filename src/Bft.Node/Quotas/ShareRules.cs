@@ -19,7 +19,7 @@ internal static class ShareRules
         ShareKind.Messages or ShareKind.Orders or ShareKind.Keys => IsOver(share) ? ShareVerdict.Delete : ShareVerdict.HasRoom,
 
         // These refuse only through their parts.
-        ShareKind.NeededInTopic or ShareKind.Orderer => ShareVerdict.HasRoom,
+        ShareKind.NeededInTopic or ShareKind.NeededOrders or ShareKind.Orderer => ShareVerdict.HasRoom,
 
         // In a full topic, only the organisations above an equal part wait.
         ShareKind.NeededOfSender => RefuseIf(IsOver(share) && (share.Whole is null || IsOver(share.Whole))),

@@ -10,6 +10,7 @@ namespace Bft.Node;
 ///     records of orders          all, once more                         within the owner's
 /// U3  needed messages            what other topics leave, or a quarter  an equal part of a quarter
 ///     state, copies, mail, dead  a quarter each                         an equal part of a quarter each
+/// O16 needed records of orders   all, once more                         within the owner's
 /// A4  append-only messages       all, taken from the messages           an equal part of all, once more
 ///     append-only orders         the same again, and up to twice that   the same again, and up to twice that
 /// </code>
@@ -40,7 +41,7 @@ internal static class ShareSizes
         int guests = ownership.Organisations.Count - 1;
         return id.Kind switch
         {
-            ShareKind.Messages or ShareKind.Orders => all,
+            ShareKind.Messages or ShareKind.Orders or ShareKind.NeededOrders => all,
 
             // A backlog gets what the owner's other topics leave, and never pushes their messages out.
             ShareKind.NeededMessages when isOwn => Math.Max(all / Quarter, all - otherBytes),
