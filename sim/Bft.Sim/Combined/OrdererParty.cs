@@ -4,6 +4,7 @@ using Bft.Crypto;
 using Bft.Protocol.Model;
 using Bft.Protocol.Ordering;
 using Bft.Protocol.Receiving;
+using Bft.Wire.Frames;
 
 namespace Bft.Sim;
 
@@ -13,6 +14,7 @@ internal sealed class OrdererParty(SimulatedCluster cluster, int id, string name
 {
     private const long DirectoryLagMs = 200;
     private const long RetryMs = 1000;
+    private const long ReportMs = 1000;
     private const int JunkBytes = 128 * 1024;
 
     private readonly Dictionary<Digest, List<byte[]>> _saved = []; // by order; it outlasts a crash
@@ -66,6 +68,8 @@ internal sealed class OrdererParty(SimulatedCluster cluster, int id, string name
         HashSet<StreamId> unread = [.. end.Positions.Keys];
         SimulatedFeed records = host.Open(CursorOf(Records, end.Positions.Select(at => new Slot(at.Key, at.Value.Next.Preceding))), end);
         SimulatedFeed batches = ReadFromFrontier(host, orderer);
+        AuditorListing? report = null;
+        long reportAtMs = SteadyMs;
         while (!IsReplaced(orderer))
         {
             long nowMs = SteadyMs;
@@ -81,6 +85,12 @@ internal sealed class OrdererParty(SimulatedCluster cluster, int id, string name
             {
                 Close(batches);
                 batches = ReadFromFrontier(host, orderer);
+            }
+
+            if (SteadyMs >= reportAtMs && report?.IsOver != false)
+            {
+                report = ReportPlaced(orderer, report);
+                reportAtMs = SteadyMs + ReportMs;
             }
         }
 
@@ -101,6 +111,19 @@ internal sealed class OrdererParty(SimulatedCluster cluster, int id, string name
 
     private SimulatedFeed ReadFromFrontier(SimulatedOrderHost host, Orderer orderer) =>
         host.Open(CursorOf(Topic, orderer.Frontier.Streams.Select(run => new Slot(run.Stream.Id, run.End))), null);
+
+    /// <summary>O16: tells the witnesses the frontier, if the topic has consumers. The steps go on while they answer.</summary>
+    private AuditorListing? ReportPlaced(Orderer orderer, AuditorListing? before)
+    {
+        if (before is not null)
+        {
+            Close(before);
+        }
+
+        Slot[] ends = [.. orderer.Frontier.Streams.Select(run => new Slot(run.Stream.Id, run.End))];
+        QueryFrame report = new() { Topic = Topic, Consumer = BuiltInTopics.OrderConsumer, DoneGeneration = 0, Cursors = ends };
+        return ends is [] || _settings.RulesOf(Topic).Consumers is [] ? null : Open(new AuditorListing(Cluster, this, report));
+    }
 
     private bool IsReplaced(Orderer orderer) => orderer.Cuts.Top?.Votes.Vote.Charter > 0 && orderer.Cuts.Chain.Charter.IndexOf(Key) < 0;
 
