@@ -49,14 +49,14 @@ internal sealed class MessageSearch(BftClient client, TimeProvider time)
             ? range.Without(done.From, done.To)
             : [range])];
 
-        MessagesAnswer found = await MessageView.ListAsync(
-            client, topic, [.. step.Shown.Select(one => (new Slot(one.Position.Stream, one.Position.Sequence), one.View))], cancellationToken);
+        MessagesAnswer found = await MessageView.ListAsync(client, topic, [.. step.Shown], cancellationToken);
 
         // Batches differ too much in size for an estimate from the ranges, but each of them has a message.
         long messagesLeft = Math.Max(unread.Length, (before?.Messages ?? figures?.Messages ?? 0) - step.Messages);
         return new SearchAnswer(
             Messages: found.Messages,
             Stored: found.Stored,
+            IsOrdered: found.IsOrdered,
             Searched: step.Messages,
             Matches: step.Matches,
             Opaque: step.Opaque,

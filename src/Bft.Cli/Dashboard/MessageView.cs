@@ -5,6 +5,7 @@ using Bft.Configuration;
 using Bft.Messaging;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 using Bft.Protocol.Verification;
 
 namespace Bft.Cli.Dashboard;
@@ -49,13 +50,30 @@ internal static class MessageView
     }
 
     /// <summary>Returns the messages with the times at which the witnesses say that they stored them.</summary>
+    /// <remarks>Those of an ordered topic get their positions, and are sorted by them with the newest first.</remarks>
     public static async Task<MessagesAnswer> ListAsync(
-        BftClient client, Topic topic, IReadOnlyList<(Slot Batch, MessageRow View)> messages, CancellationToken cancellationToken)
+        BftClient client, Topic topic, IReadOnlyList<(MessagePosition Position, MessageRow View)> messages, CancellationToken cancellationToken)
     {
-        Dictionary<Slot, StoredTime> times =
-            await StoredTimes.FindAsync(client, topic, messages.Select(one => one.Batch), cancellationToken);
-        return new MessagesAnswer(messages.Select(one => one.View), messages.Select(one => times.GetValueOrDefault(one.Batch)));
+        Slot[] batches = [.. messages.Select(one => BatchOf(one.Position))];
+        bool isOrdered = client.Cluster.OrderOf(topic) is not null;
+        if (isOrdered)
+        {
+            OrderPlaces places = await OrderPlaces.FindAsync(client, topic, batches, cancellationToken);
+
+            // The sort is stable, so the messages of one batch stay as they are, with the last one first.
+            messages = [.. messages.OrderByDescending(one => places.RankOf(BatchOf(one.Position)))
+                .Select(one => (one.Position, one.View with { OrderPosition = PositionOf(one.Position, places) }))];
+        }
+
+        Dictionary<Slot, StoredTime> times = await StoredTimes.FindAsync(client, topic, batches, cancellationToken);
+        return new MessagesAnswer(
+            messages.Select(one => one.View), messages.Select(one => times.GetValueOrDefault(BatchOf(one.Position))), isOrdered);
     }
+
+    private static Slot BatchOf(MessagePosition message) => new(message.Stream, message.Sequence);
+
+    private static string? PositionOf(MessagePosition message, OrderPlaces places) =>
+        places.PositionOf(BatchOf(message)) is { } batch ? new OrderPosition(batch, message.Index).ToString() : null;
 
     /// <summary>Control characters and marks that reverse the text's direction are shown as codes.</summary>
     private static string TextOf(ReadOnlySpan<byte> bytes) => PayloadText.Preview(bytes, PreviewBytes, PayloadText.WithLineEnds);

@@ -74,11 +74,13 @@ internal sealed class TopicViews(BftClient client, TimeProvider time)
 
     public async Task<MessagesAnswer> MessagesAsync(Topic topic, int count, CancellationToken cancellationToken)
     {
-        List<(Slot Batch, MessageRow View)> messages = []; // bound: count
-        await using Subscription last = await client.SubscribeAsync(topic, new SubscriptionOptions { Tail = count, UntilEnd = true }, cancellationToken);
+        // The page must not wait for a stalled order, so the positions are looked up afterwards.
+        List<(MessagePosition Position, MessageRow View)> messages = []; // bound: count
+        SubscriptionOptions options = new() { Tail = count, UntilEnd = true, IgnoreOrder = true };
+        await using Subscription last = await client.SubscribeAsync(topic, options, cancellationToken);
         await foreach (Delivery delivery in last.WithCancellation(cancellationToken))
         {
-            messages.Add((new Slot(delivery.Stream, delivery.Sequence), MessageView.Of(delivery, client.Cluster)));
+            messages.Add((delivery.MessagePosition, MessageView.Of(delivery, client.Cluster)));
         }
 
         messages.Reverse();
@@ -95,7 +97,7 @@ internal sealed class TopicViews(BftClient client, TimeProvider time)
             end.Set(stream.Stream, new CursorPosition(isWanted ? position.Sequence.Following : stream.End));
         }
 
-        SubscriptionOptions options = new() { StartAt = start, Until = end, AllowGaps = true };
+        SubscriptionOptions options = new() { StartAt = start, Until = end, AllowGaps = true, IgnoreOrder = true };
         await using Subscription one = await client.SubscribeAsync(topic, options, cancellationToken);
         await foreach (DeliveredBatch batch in one.ReadBatchesAsync(cancellationToken))
         {

@@ -4,11 +4,12 @@ using static System.Text.Json.Serialization.JsonIgnoreCondition;
 namespace Bft.Cli.Dashboard.Answers;
 
 /// <summary>The two lists have the same length.</summary>
-internal sealed record MessagesAnswer(IEnumerable<MessageRow> Messages, IEnumerable<StoredTime?> Stored) : Answer;
+internal sealed record MessagesAnswer(IEnumerable<MessageRow> Messages, IEnumerable<StoredTime?> Stored, bool IsOrdered) : Answer;
 
 internal sealed record SearchAnswer(
     IEnumerable<MessageRow> Messages,
     IEnumerable<StoredTime?> Stored,
+    bool IsOrdered,
     int Searched,
     int Matches,
     int Opaque,
@@ -32,6 +33,7 @@ internal sealed record MessageRow(
     string CertifiedBatch,
     string CertifiedDigest,
     [property: JsonIgnore(Condition = WhenWritingNull)] int? Neighbours = null,
-    [property: JsonIgnore(Condition = WhenWritingNull)] SearchMatch? Found = null);
+    [property: JsonIgnore(Condition = WhenWritingNull)] SearchMatch? Found = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? OrderPosition = null);
 
 internal sealed record SearchMatch(string Field, string Excerpt);

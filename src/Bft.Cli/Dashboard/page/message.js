@@ -6,7 +6,8 @@ import { facts } from "./parts.js";
 /**
  * @typedef {object} Message
  * @property {string} topic
- * @property {string} position
+ * @property {string} position Its place in its publisher's stream.
+ * @property {string} [orderPosition] Its position in the topic's order.
  * @property {string} publisher
  * @property {string} publisherKey
  * @property {string} subject
@@ -30,10 +31,13 @@ import { facts } from "./parts.js";
  * @param {Message} message
  * @param {boolean} hasReceipt Whether to offer the receipt.
  * @param {Stored} stored
+ * @param {boolean} isOrdered Whether its topic has an order.
  */
-export function messageView(message, hasReceipt, stored = null) {
+export function messageView(message, hasReceipt, stored = null, isOrdered = false) {
   const storedAt = stored && `${stored.isExact ? "" : "by "}${time(stored.time)}`;
-  const [stream, batch, index] = message.position.split(":");
+  const inOrder = message.orderPosition
+    ? `${message.orderPosition} in the topic's order`
+    : "None was found. The message still waits for one, or its position is deleted or too far back to look up.";
   const receipt = `api/receipt?${new URLSearchParams({ topic: message.topic, position: message.position })}`;
   const download = message.neighbours
     ? html("a", { class: "button", href: `${receipt}&neighbours`, download: "" },
@@ -51,7 +55,8 @@ export function messageView(message, hasReceipt, stored = null) {
     ["Id", message.id],
     ["Headers", message.headers.length > 0 && html("pre", {}, message.headers.join("\n"))],
     ["Publisher", html("span", {}, clientLink(message.publisher), " ", html("span", { class: "mono muted" }, message.publisherKey))],
-    ["Position", html("span", { class: "mono" }, `${stream}:${batch}:${index}`)],
+    ["Position", isOrdered && inOrder],
+    ["In its stream", html("span", { class: "mono" }, message.position)],
     ["Signed by", html("span", {}, ...message.signers.map((signer) => html("span", { class: "tag good" }, `✓ witness ${signer}`)))],
     ["Certificate", html("span", {}, `for batch ${message.certifiedBatch} `, html("span", { class: "mono muted" }, message.certifiedDigest))],
     ["Receipt", hasReceipt && download],
@@ -60,7 +65,8 @@ export function messageView(message, hasReceipt, stored = null) {
     "details", {},
     html(
       "summary", {},
-      html("span", { class: "who" }, `${message.publisher} ${batch}:${index}`),
+      isOrdered && html("span", { class: `position ${message.orderPosition ? "mono" : "muted"}` }, message.orderPosition ?? "no position"),
+      html("span", { class: "who" }, message.publisher),
       html("span", { class: "subject muted" }, message.subject),
       html("code", { class: "preview" }, previewOf(message)),
       storedAt && html("span", { class: "time wide muted" }, storedAt),

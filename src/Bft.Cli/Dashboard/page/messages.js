@@ -2,9 +2,9 @@
 import { address, remember } from "./address.js";
 import { counted, html, messageOf, number } from "./dom.js";
 import { messageView } from "./message.js";
-import { button, card, searchField, VERIFIED } from "./parts.js";
+import { button, card, note, searchField, VERIFIED } from "./parts.js";
 
-/** @typedef {{messages: import("./message.js").Message[], stored: import("./message.js").Stored[]}} Messages */
+/** @typedef {{messages: import("./message.js").Message[], stored: import("./message.js").Stored[], isOrdered: boolean}} Messages */
 /** @typedef {{searched: number, matches: number, opaque: number, unread: number, next: string | null}} Progress */
 
 const FIRST_COUNT = 10;
@@ -64,11 +64,9 @@ export function messageBrowser(visit, topic) {
     /** @type {Messages} */
     const answer = await visit.call("messages", { topic, count: String(wanted) }, { signal: reading.signal });
     count = wanted;
-    list.replaceChildren(...viewsOf(answer));
+    list.replaceChildren(...viewsOf(answer).flatMap((view, place) => [...gapBefore(answer.messages, place), view]));
     more.hidden = answer.messages.length < count || count === COUNT_MAX;
-    return answer.messages.length < 2
-      ? `The topic has ${counted(answer.messages.length, "message", "messages")}.`
-      : `These are the last ${number(answer.messages.length)} messages. Each publisher's newest comes first.`;
+    return describeLast(answer);
   }
 
   async function search() {
@@ -97,8 +95,32 @@ export function messageBrowser(visit, topic) {
 }
 
 /** @param {Messages} answer */
-function viewsOf({ messages, stored }) {
-  return messages.map((message, place) => messageView(message, true, stored[place]));
+function viewsOf({ messages, stored, isOrdered }) {
+  return messages.map((message, place) => messageView(message, true, stored[place], isOrdered));
+}
+
+/**
+ * The list has the messages that were stored last, so it can lack a batch that is ordered between two of them.
+ * @param {import("./message.js").Message[]} messages
+ * @param {number} place
+ */
+function gapBefore(messages, place) {
+  const [later, earlier] = [messages[place - 1], messages[place]].map((message) => Number.parseInt(message?.orderPosition ?? ""));
+  const missing = later - earlier - 1;
+  return missing > 0 ? [note(`The order has ${counted(missing, "deleted or older batch", "deleted or older batches")} here.`)] : [];
+}
+
+/** @param {Messages} answer */
+function describeLast({ messages, isOrdered }) {
+  if (messages.length < 2) {
+    return `The topic has ${counted(messages.length, "message", "messages")}.`;
+  }
+  const last = `These are the last ${number(messages.length)} messages`;
+  if (!isOrdered) {
+    return `${last}. Each publisher's newest comes first.`;
+  }
+  const hasUnplaced = messages.some((message) => !message.orderPosition);
+  return `${last}, in the topic's order with the newest first.${hasUnplaced ? " Those without a position are in no agreed order." : ""}`;
 }
 
 /**
