@@ -110,7 +110,7 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
             Height = cuts.Height,
             OrderedBatches = cuts.End,
             WaitingBatches = waiting,
-            WhyStalled = isStalled ? Explain(orderers, charter.Quorum, absent) : null,
+            WhyStalled = isStalled ? Explain(orderers, charter.Quorum, absent, cuts.Height) : null,
             AbsentOrderers = absent,
             Successors = handover?.Charter.Orderers ?? [],
             NextOrderers = isReplacing ? entry.Orderers : [],
@@ -142,7 +142,7 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
         .FirstOrDefault(next => chain.ApprovalOf(next.Charter) == next.Approvals.Vote && chain.IsQuorum(next.Approvals));
 
     /// <summary>An orderer that runs during a stall shows that it waits, so the others are down or cut off.</summary>
-    private string Explain(OrdererInfo[] orderers, int quorum, Dictionary<PublicKey, string> absent)
+    private string Explain(OrdererInfo[] orderers, int quorum, Dictionary<PublicKey, string> absent, long height)
     {
         Topic records = CutReader.TopicOf(topic);
         PublicKey[] barred = [.. orderers.Select(one => one.Key).Where(key => !client.Cluster.MayPublish(records, key))];
@@ -160,7 +160,7 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
 
         OrdererInfo[] silent = [.. orderers.Where(one => !(client.Time.GetUtcNow() - one.LastRecord < Silence) || absent.ContainsKey(one.Key)
             || _latest.GetValueOrDefault(one.Key) is not { } record
-            || (record is { State: OrdererState.Normal, Commit: null } && record.Call <= (record.Opening?.Vote.Term ?? 0)))];
+            || (record.State == OrdererState.Normal && HeightOf(record) <= height && record.Call <= (record.Opening?.Vote.Term ?? 0)))];
         string names = NamesOf(silent.Select(one => one.Key).Except(absent.Keys));
         int active = orderers.Length - silent.Length;
         string reason = active < quorum
