@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Hosting;
-using Bft.Protocol.Bodies;
 using Bft.Protocol.Ordering;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;

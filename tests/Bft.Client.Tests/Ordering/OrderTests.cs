@@ -675,7 +675,7 @@ public sealed class OrderTests : DirectoryCluster
         await PublishAsync(Listed, Bids, "waits");
         Task<string[]> ordered = ReadAsync(reader, Bids, InOrder);
 
-        Assert.Equal(["waits"], await ReadAsync(reader, Bids));
+        Assert.Equal(["waits"], await ReadAsync(reader, Bids, new() { IgnoreOrder = true, UntilEnd = true }));
         await UntilAsync(() => Task.FromResult(NoticesOf<OrderStalled>(reader).Any()));
         Assert.Contains("c@globex, d@globex", NoticesOf<OrderStalled>(reader).First().Reason, StringComparison.Ordinal);
         Assert.False(ordered.IsCompleted);

@@ -32,6 +32,19 @@ public sealed class PageCodecTests
         AssertHolds(letters, PageCodec.Encode(letters));
     }
 
+    [Fact]
+    public void Positions_in_an_order_are_read_as_they_were_written()
+    {
+        long[] positions = [-1, 0, 0, 7, -1, 3, 1L << 40];
+        List<QueuedMessage> messages = PageOf(new DeathHistory?[positions.Length]);
+        foreach ((QueuedMessage message, long position) in messages.Zip(positions))
+        {
+            message.OrderBatch = position;
+        }
+
+        AssertHolds(messages, PageCodec.Encode(messages));
+    }
+
     [Theory]
     [InlineData(true, 10)]
     [InlineData(false, 25)]
@@ -55,6 +68,6 @@ public sealed class PageCodecTests
         expected.Select(Describe), PageCodec.Decode(page, new SimulatedHost(new(1), new()).Host.Streams).Select(Describe));
 
     private static object Describe(QueuedMessage letter) => (
-        letter.Position, letter.Deaths?.Exchange, letter.Deaths?.RoutingKey, letter.Deaths?.Copies, letter.Deaths?.LastSource,
+        letter.Position, letter.OrderBatch, letter.Deaths?.Exchange, letter.Deaths?.RoutingKey, letter.Deaths?.Copies, letter.Deaths?.LastSource,
         string.Concat(letter.Deaths?.Deaths.Select(death => (death, death.Exchange is null, death.RoutingKey is null)) ?? []));
 }
