@@ -318,7 +318,17 @@ internal sealed class Orderer
         OrdererState requested = _requests.Take(Frontier.Height, _nowMs);
         _owesAnswer |= requested != OrdererState.Normal;
         _owesSnapshot |= requested == OrdererState.Behind;
-        bool publishes = _voter.HasNews || OwesProof() || (_owesAnswer && IsDue(_published.AtMs + AnswerMs))
+        bool sendsSnapshot = _owesSnapshot && _log.IsCurrent && IsDue(_nextSnapshotMs);
+        if (sendsSnapshot)
+        {
+            // A faulty orderer can ask all the time, so a large snapshot is sent less often.
+            _effects.Publish.AddRange(_log.Snapshot());
+            _nextSnapshotMs = _nowMs + AnswerMs + (Frontier.Cut?.Frontier.Streams ?? 0);
+            _owesSnapshot = false;
+        }
+
+        // O7: a reader may read only a stream's last record, so that must have the commit. A snapshot has none.
+        bool publishes = sendsSnapshot || _voter.HasNews || OwesProof() || (_owesAnswer && IsDue(_published.AtMs + AnswerMs))
             || (Cuts.Top is not null && RefreshMs is { } refreshMs && IsDue(_published.AtMs + refreshMs));
         OrderRecord own = _voter.Own with { Final = Cuts.Top, State = state, Proposal = proposal };
         if (publishes || NeedsCheckpoint || _log.ShouldSave)
@@ -336,14 +346,6 @@ internal sealed class Orderer
             _published = (Cuts.Height, _nowMs);
             _voter.HasNews = false;
             _owesAnswer = false;
-        }
-
-        if (_owesSnapshot && _log.IsCurrent && IsDue(_nextSnapshotMs))
-        {
-            // A faulty orderer can ask all the time, so a large snapshot is sent less often.
-            _effects.Publish.AddRange(_log.Snapshot());
-            _nextSnapshotMs = _nowMs + AnswerMs + (Frontier.Cut?.Frontier.Streams ?? 0);
-            _owesSnapshot = false;
         }
     }
 }
