@@ -103,7 +103,8 @@ internal sealed class CursorOrder(IOrderHost host, CutReader cuts, OrderedReader
 
         if (next?.Cause is { } slots)
         {
-            return UnreadBefore(new Slot(slots.Stream, slots.First));
+            // B2: the slots before lost ones may be lost too, and no witness would ever send those.
+            return UnreadBefore(new Slot(slots.Stream, slots.IsLost ? reader.Head.Positions.PositionOf(slots.Stream).Next : slots.First));
         }
 
         if (next is { Placement: not null, Item: { } batch })
