@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.ServerSentEvents;
 using System.Text;
 using System.Text.Json.Nodes;
 using Bft.Amqp.Tests.Support;
@@ -122,6 +123,9 @@ public sealed class OrderedTopicTests : IAsyncLifetime
 
         await _gateway.StartAsync();
         Assert.Equal(Expected(), await ReadEventsAsync());
+        await using Stream events = await _gateway.Http.GetStreamAsync("topics/ships", _limit);
+        IAsyncEnumerable<string> kinds = SseParser.Create(events).EnumerateAsync(_limit).Select(item => item.EventType);
+        Assert.Equal(["message", "message", "stalled"], await kinds.Take(3).ToArrayAsync(_limit));
         using RawAmqp amqp = await _gateway.OpenAmqpAsync();
         await amqp.DeclareAsync("q");
         using RawMqtt mqtt = await _gateway.ConnectAsync("device");
@@ -165,7 +169,7 @@ public sealed class OrderedTopicTests : IAsyncLifetime
         List<(string, string?)> events = [];
         while (events.Count < _placed && await lines.ReadLineAsync(_limit) is { } line)
         {
-            if (line.StartsWith("data: ", StringComparison.Ordinal) && JsonNode.Parse(line[6..]) is { } data)
+            if (line.StartsWith("data: ", StringComparison.Ordinal) && JsonNode.Parse(line[6..]) is { } data && (string?)data["event"] == "message")
             {
                 events.Add(((string)(data["payload"] ?? data["error"])!, (string?)data["orderPosition"]));
             }

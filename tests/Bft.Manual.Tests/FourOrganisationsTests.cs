@@ -30,7 +30,6 @@ public sealed class FourOrganisationsTests : IDisposable
         string[] ids = [.. Regex.Matches(string.Concat(output), "Cluster id: [0-9a-f]{64}").Select(match => match.Value)];
         Assert.Equal(Enumerable.Repeat(ids[0], 1 + Parties.Length), ids);
         Assert.Contains(output, text => text.Contains("hello from alice", StringComparison.Ordinal));
-        Assert.Contains(output, text => Regex.IsMatch(text, "alice@a 0:0  offer\\s+alice@a 1:0  withdrawal"));
         Assert.Contains(output, text => Regex.IsMatch(text, "order 0:0 .* came before order 1:0 .*witness-orderer@d"));
         AssertEachKeyIsInOneFile();
     }

@@ -209,7 +209,8 @@ internal static class PublishCommand
             long all = certified + run.WithoutPosition;
             return $"Sent {Counted.Messages(sent)}; {(all == sent ? "all" : $"at least the first {all:N0}")} got certified, "
                 + $"but {(certified == 0 ? "none has" : $"only the first {certified:N0} have")} a position yet. "
-                + "The orderers give certified messages theirs later, so do not publish those again.";
+                + "The orderers give certified messages theirs later, so do not publish those again. "
+                + "Their receipts then come from `bft subscribe --receipt`.";
         }
 
         if (run.WithoutReceipt > 0)

@@ -158,14 +158,21 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
             return $"It needs {quorum} of its {orderers.Length} orderers. {string.Join(' ', reasons)}";
         }
 
+        // O6: those that run answer each other's repeats, so their last records are close together.
+        DateTimeOffset? newest = orderers.Max(one => one.LastRecord);
         OrdererInfo[] silent = [.. orderers.Where(one => !(client.Time.GetUtcNow() - one.LastRecord < Silence) || absent.ContainsKey(one.Key)
+            || newest - one.LastRecord > TimeSpan.FromMilliseconds(Orderer.TimeoutMs)
             || _latest.GetValueOrDefault(one.Key) is not { } record
             || (record.State == OrdererState.Normal && HeightOf(record) <= height && record.Call <= (record.Opening?.Vote.Term ?? 0)))];
         string names = NamesOf(silent.Select(one => one.Key).Except(absent.Keys));
         int active = orderers.Length - silent.Length;
-        string reason = active < quorum
-            ? $"Only {active} of its {orderers.Length} orderers are at work, and it needs {quorum}. Start `bft order run` for {names}, or read their logs."
-            : "Enough of its orderers are at work, but they have not agreed on a cut yet. Their logs say why.";
+        if (active >= quorum)
+        {
+            return "Enough of its orderers are at work, but they have not agreed on a cut yet. Their logs say why.";
+        }
+
+        string reason = $"Only {active} of its {orderers.Length} orderers are at work, and it needs {quorum}. "
+            + $"Start `bft order run` for {names}, or read their logs.";
         TopicRules rules = client.Cluster.RulesOf(records);
         bool hasShare = (rules.EnforcedPromise is not null || rules.Holders is not []) && rules.Owner?.RetainBytes is not null;
         return PlainText.Escape(hasShare ? $"{reason} They also wait while their records fill the owner's retainBytes." : reason);

@@ -25,6 +25,7 @@ internal sealed class EventSender(
     private bool _isAtGap; // The reader has passed the gap, so the client must get no further id.
     private Entry? _large; // The reader has passed this too.
     private ulong _purgedUpTo;
+    private bool _hasReportedStall;
 
     /// <summary>Runs until the client leaves or loses its right, the gateway stops, or a gap ends the stream.</summary>
     public async Task RunAsync(Start start, CancellationToken cancellationToken)
@@ -118,6 +119,7 @@ internal sealed class EventSender(
             {
                 if (reader.TryRead() is not { } entry || _isAtGap)
                 {
+                    ReportStall(feed, reader, events);
                     return;
                 }
 
@@ -142,6 +144,18 @@ internal sealed class EventSender(
 
             _signal.Set();
         }
+    }
+
+    /// <summary>Says once why nothing comes, after the client has got all that is ordered.</summary>
+    private void ReportStall(TopicFeed feed, FeedReader reader, EventWriter events)
+    {
+        bool isWaiting = feed.IsStalled && _events.Count == 0 && reader.Position.Covers(feed.Head);
+        if (isWaiting && !_hasReportedStall)
+        {
+            events.WritePlain("stalled");
+        }
+
+        _hasReportedStall = isWaiting;
     }
 
     private void WriteId(EventIds.Source source, bool isLast)

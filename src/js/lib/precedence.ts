@@ -164,7 +164,7 @@ function compare(search: Search, verdicts: FileVerdict[], options: FileExpectati
   if (search.isPublishedBefore(b, a)) return proven(false, 'Their publisher gave them that sequence.');
   if (!a.order || !b.order) {
     return notProven('no-position',
-      `The messages are of different streams, and ${describe(a.order ? b : a)} has no position in an order.`);
+      `The messages are of different streams, and no position of ${describe(a.order ? b : a)} is proven.`);
   }
   if (a.order.id !== b.order.id) {
     return notProven('different-orders', `The positions are in different orders, ${a.order.id} and ${b.order.id}.`);
@@ -177,6 +177,6 @@ function compare(search: Search, verdicts: FileVerdict[], options: FileExpectati
   }
   const orderers = [...new Set([...a.order.orderers, ...b.order.orderers])].map(keyName).join(', ');
   const doubt = isVouchedFor || own.some(verdict => verdict.asOf) ? ''
-    : " The topic's owner could sign for other orders too, which the directory or the expected order rules out.";
+    : " The topic's owner could sign for other orders too. To rule those out, add an export of the directory.";
   return proven(a.orderPosition! < b.orderPosition!, `That order rests on ${orderers}.${doubt}`);
 }

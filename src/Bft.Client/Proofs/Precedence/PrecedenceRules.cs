@@ -47,7 +47,7 @@ internal sealed class PrecedenceRules(PairSearch search, IReadOnlyList<ProofVerd
         if (_one.Order is not { } order || _other.Order is not { } second)
         {
             string unplaced = Describe(_one.Order is null ? _one : _other);
-            return Precedence.NotProven("no-position", $"The messages are of different streams, and {unplaced} has no position in an order.");
+            return Precedence.NotProven("no-position", $"The messages are of different streams, and no position of {unplaced} is proven.");
         }
 
         if (order.Id != second.Id)
@@ -69,7 +69,7 @@ internal sealed class PrecedenceRules(PairSearch search, IReadOnlyList<ProofVerd
         string why = $"That order rests on {string.Join(", ", order.Orderers.Union(second.Orderers).Select(NameOf))}.";
         if (!isVouchedFor && own.All(verdict => verdict.AsOf is null))
         {
-            why += " The topic's owner could sign for other orders too, which the directory or the expected order rules out.";
+            why += " The topic's owner could sign for other orders too. To rule those out, add an export of the directory.";
         }
 
         return Proven(_one.Batch.Position < _other.Batch.Position, why);
