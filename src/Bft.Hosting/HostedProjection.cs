@@ -72,8 +72,7 @@ internal sealed class HostedProjection(IServiceProvider services, Topic topic, P
         string prefix = $"{order.Id.ToString()[..IdDigits]}/";
         ReadOptions reading = new()
         {
-            StartAtPosition = stored is null ? default(OrderPosition) : After(stored, prefix),
-            Subjects = options.Subjects,
+            StartAtPosition = stored is null ? default(OrderPosition) : Parse(stored, prefix),
             AllowGaps = options.AllowGaps,
             IncludeExpired = true,
         };
@@ -82,7 +81,7 @@ internal sealed class HostedProjection(IServiceProvider services, Topic topic, P
         {
             await foreach (ReceivedMessage message in bus.ReadAsync(topic.Name, reading, cancellationToken).ConfigureAwait(false))
             {
-                PositionChange position = new(_position, $"{prefix}{message.OrderPosition}");
+                PositionChange position = new(_position, $"{prefix}{After(message)}");
                 _isApplying = true;
                 await CallAsync(projection => projection.ApplyAsync(message, position, cancellationToken)).ConfigureAwait(false);
                 _isApplying = false;
@@ -96,9 +95,16 @@ internal sealed class HostedProjection(IServiceProvider services, Topic topic, P
         }
     }
 
-    private OrderPosition After(string stored, string prefix) =>
-        stored.StartsWith(prefix, StringComparison.Ordinal) && OrderPosition.TryParse(stored[prefix.Length..], out OrderPosition last)
-            ? last with { Index = last.Index + 1 }
+    /// <summary>A position within a finished batch would make the deletion of that batch look like a gap.</summary>
+    private static OrderPosition After(ReceivedMessage message)
+    {
+        OrderPosition own = message.OrderPosition!.Value;
+        return message.EndsBatch ? new OrderPosition(own.Batch + 1) : own with { Index = own.Index + 1 };
+    }
+
+    private OrderPosition Parse(string stored, string prefix) =>
+        stored.StartsWith(prefix, StringComparison.Ordinal) && OrderPosition.TryParse(stored[prefix.Length..], out OrderPosition next)
+            ? next
             : throw new OrderException(
                 topic, $"{type.Name} has stored the position '{stored}', which is none of this topic's present order. "
                     + "Check the cluster and the topic, or delete the projection's data and position so that it begins again.");

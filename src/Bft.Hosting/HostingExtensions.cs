@@ -95,14 +95,13 @@ public static class HostingExtensions
     /// It waits out lost witnesses and a stalled order. If messages are gone that the projection has not applied, or its position
     /// is of another order, the host stops and the process exits with 1.
     /// </remarks>
-    /// <exception cref="ArgumentException">The topic's name or an option is invalid.</exception>
+    /// <exception cref="ArgumentException">The topic's name is invalid.</exception>
     public static IServiceCollection AddBftProjection<[DynamicallyAccessedMembers(Constructors)] TProjection>(
         this IServiceCollection services, string topic, ProjectionOptions? options = null)
         where TProjection : class, IProjection
     {
         Protocol.Model.Topic name = new(topic);
         options ??= new ProjectionOptions();
-        BftClient.ThrowIfIllegal(new SubscriptionOptions { Subjects = options.Subjects }.WhyIllegal(), nameof(options));
         services.TryAddScoped<TProjection>();
         return services.AddSingleton<IHostedService>(provider => new HostedProjection(provider, name, options, typeof(TProjection)));
     }

@@ -93,6 +93,9 @@ public sealed class OrderedTopicTests : ClusterTest
         _store.FailsAfter = "one";
         await RunUntilAsync(2);
 
+        // The position lies past the finished batch, so retention may delete that.
+        Assert.EndsWith("/2:0", _store.Position, StringComparison.Ordinal);
+
         // The first part of this message comes before the position at which the projection stops.
         System.IO.Pipelines.Pipe content = new(new(pauseWriterThreshold: 0));
         Task<PublishedMessage> large = Alice.PublishLargeAsync(Ships, content.Reader.AsStream(), null, null, Limit);

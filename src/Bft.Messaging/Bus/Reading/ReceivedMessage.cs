@@ -28,6 +28,7 @@ public class ReceivedMessage
         PublishedHash = envelope.IsAckRequested ? Sha256.Hash(delivery.Message.Payload.Span) : default;
         Counter = delivery.Incarnation.Counter;
         OrderPosition = delivery.OrderPosition;
+        EndsBatch = delivery.Position == delivery.Batch.Count - 1;
     }
 
     private protected ReceivedMessage(ReceivedMessage other, MessageError? error)
@@ -37,6 +38,7 @@ public class ReceivedMessage
         (IsRedelivery, IsIdReused, Large, Manifest) = (other.IsRedelivery, other.IsIdReused, other.Large, other.Manifest);
         Counter = other.Counter;
         OrderPosition = other.OrderPosition;
+        EndsBatch = other.EndsBatch;
     }
 
     /// <summary>The topic that the sender signed.</summary>
@@ -53,6 +55,8 @@ public class ReceivedMessage
 
     /// <inheritdoc cref="Delivery.OrderPosition"/>
     public OrderPosition? OrderPosition { get; }
+
+    internal bool EndsBatch { get; }
 
     /// <summary>The type, id, time and expiry that the sender gave.</summary>
     public Envelope Envelope { get; private init; }
