@@ -154,13 +154,13 @@ internal sealed class CursorOrder(IOrderHost host, CutReader cuts, OrderedReader
         }
 
         // A stream without a later run counts as ordered before, so the order must first have caught up with the head.
-        if (!await Search.AwaitAsync(head).ConfigureAwait(false))
+        if (await Search.AwaitHeadAsync().ConfigureAwait(false) is not { Positions: var ordered })
         {
             return null;
         }
 
-        await Search.MoveBackAsync(head.Positions, new OrderPosition(position)).ConfigureAwait(false);
-        return head.Positions;
+        await Search.MoveBackAsync(ordered, new OrderPosition(position)).ConfigureAwait(false);
+        return ordered;
     }
 
     private async Task<List<SlotsSkipped>> SkipDeletedAsync()

@@ -74,14 +74,15 @@ internal sealed class OrderSearch(IOrderHost host, CharterChain chain)
         }
     }
 
-    /// <summary>Waits until the order has as many slots as a head. Returns false if it stands still before that.</summary>
-    public async Task<bool> AwaitAsync(TopicEnd head)
+    /// <summary>Returns a head of the topic once all its slots are ordered, or null if the order stands still before that.</summary>
+    public async Task<TopicEnd?> AwaitHeadAsync()
     {
         CutReader latest = new(host, chain);
         await using (latest.ConfigureAwait(false))
         {
             await latest.OpenAsync(null).ConfigureAwait(false);
-            return await FollowAsync(latest, head, _ => { }).ConfigureAwait(false);
+            TopicEnd head = await host.GetHeadAsync(chain.Genesis.Topic).ConfigureAwait(false);
+            return await FollowAsync(latest, head, _ => { }).ConfigureAwait(false) ? head : null;
         }
     }
 
@@ -100,19 +101,26 @@ internal sealed class OrderSearch(IOrderHost host, CharterChain chain)
             }
         }).ConfigureAwait(false);
 
-    /// <inheritdoc cref="AwaitAsync"/>
+    /// <summary>Reads on until all slots of a head are ordered. Returns false if the order stands still, or if it cannot tell.</summary>
+    /// <remarks>The head must be younger than the reader's highest cut, so that only the later cuts can have slots beyond it.</remarks>
     private async Task<bool> FollowAsync(CutReader cuts, TopicEnd head, Action<Cut> onCut)
     {
-        for (Cut? last = cuts.Cuts.Top?.Cut; SlotsOf(last) < head.SlotsIn(isClosed: false); onCut(last))
+        long beyond = 0;
+        for (Cut? last = cuts.Cuts.Top?.Cut; SlotsOf(last) - beyond < head.SlotsIn(isClosed: false); onCut(last))
         {
+            long expected = cuts.Next;
             last = (await cuts.NextAsync(OrderedReader.IdleMs).ConfigureAwait(false))?.Cut;
-            if (last is null)
+            if (last is null || last.First > expected || last.PurgedUpTo > head.PurgedUpTo)
             {
                 return false;
             }
+
+            beyond += last.Runs.Where(run => !SlotRun.IsPurged(run.Stream, Math.Max(host.ClosedUpTo, head.PurgedUpTo))).Sum(SlotsBeyond);
         }
 
         return true;
+
+        long SlotsBeyond(SlotRun run) => Math.Clamp((long)run.End.Value - (long)head.Positions.PositionOf(run.Stream.Id).Next.Value, 0, run.Count);
 
         long SlotsOf(Cut? cut) => cut?.PurgedUpTo >= head.PurgedUpTo ? cut.Frontier.SlotsIn(isClosed: false, host.ClosedUpTo) : 0;
     }

@@ -19,6 +19,18 @@ internal sealed record OrderedStart(Cursor Streams, OrderPosition Position, Curs
     {
         OrderHost host = new(client, order, options, cancellationToken);
         OrderSearch search = new(host, host.Chain);
+
+        // A message before the plain start that is ordered only later would be a hole in the list.
+        using (StallWatch stall = new(client, order.Topic))
+        {
+            while (await search.AwaitHeadAsync().ConfigureAwait(false) is null)
+            {
+                await stall.CheckAsync(isWaiting: true, lacksCut: false, cancellationToken).ConfigureAwait(false);
+            }
+
+            stall.OnProgress();
+        }
+
         Cursor streams = plain.Copy();
         (long position, _) = await search.FindPositionAsync(streams).ConfigureAwait(false);
         await search.MoveBackAsync(streams, new OrderPosition(position)).ConfigureAwait(false);
@@ -27,7 +39,7 @@ internal sealed record OrderedStart(Cursor Streams, OrderPosition Position, Curs
         return options.Tail is { } count ? await start.KeepLastAsync(client, count, options, cancellationToken).ConfigureAwait(false) : start;
     }
 
-    /// <summary>Reads from this start to the end, and returns the start of the last messages. A stall ends the counting.</summary>
+    /// <summary>Reads from this start to the end, and returns the start of the last messages.</summary>
     private async Task<OrderedStart> KeepLastAsync(BftClient client, int count, SubscriptionOptions reader, CancellationToken cancellationToken)
     {
         SubscriptionOptions options = new() { StartAt = Streams, UntilEnd = true, Subjects = reader.Subjects, SilenceMax = reader.SilenceMax };
@@ -37,11 +49,6 @@ internal sealed record OrderedStart(Cursor Streams, OrderPosition Position, Curs
         OrderPosition position = Position;
         await foreach (TopicEvent next in client.ReadAsync(Streams.Topic, options, cancellationToken).ConfigureAwait(false))
         {
-            if (next.Stall is not null)
-            {
-                return this;
-            }
-
             if (next.Batch is not { } batch)
             {
                 continue;

@@ -50,6 +50,26 @@ public sealed class DefaultOrderTests : DirectoryCluster
         Assert.Equal(_placed.Order(), (await ReadAsync(reader, Ships, All with { IgnoreOrder = true })).Order());
     }
 
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task O13_the_last_messages_are_counted_when_a_stall_is_over()
+    {
+        await PrepareAsync();
+        await ChangeAsync(edit => edit.SetOrderers(Ships, ["orderer@acme"]));
+        for (int number = 0; number < 8; number++)
+        {
+            await PublishAsync(_publishers[number % 2], Ships, $"event {number}");
+        }
+
+        BftClient reader = Cluster.Connect("listed");
+        Task<string[]> last = ReadAsync(reader, Ships, All with { Tail = 2 });
+        await UntilAsync(() => Task.FromResult(reader.Orders.Stalled.Count > 0));
+        await using Ordering ordering = new(_orderer);
+
+        Assert.Equal((await ReadAsync(reader, Ships, All))[^2..], await last);
+        Assert.Empty(reader.Orders.Stalled);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

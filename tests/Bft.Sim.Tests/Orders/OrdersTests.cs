@@ -19,4 +19,10 @@ public sealed class OrdersTests
 
         Assert.True(hasTrouble && hasRestore);
     }
+
+    /// <summary>A cursor meets the second of two lost slots first, and a later slot is ordered before one that it waits for.</summary>
+    [Theory]
+    [InlineData(21_075_270)]
+    [InlineData(22_787_610)]
+    public void O13_a_cursor_gets_all_in_its_order_after_a_restore(ulong seed) => Assert.Null(new OrdersRun(seed).Run().Ledger.Violation);
 }
