@@ -19,7 +19,7 @@ internal sealed record ExportFacts(
     /// <summary>O12: whether the heads say that the topic has never had another order than the file's, or than none.</summary>
     public bool IsOrderConfirmed =>
 #if PLANTED
-        (Planted.Is("export-needs-no-order") && Order is null) ||
+        (Crypto.Planted.Is("export-needs-no-order") && Order is null) ||
 #endif
         Heads?.Order == (Order?.Order.Id ?? SignedHead.NoOrder);
 
@@ -31,7 +31,7 @@ internal sealed record ExportFacts(
 
     private bool HasLateHeads =>
 #if PLANTED
-        !Planted.Is("old-heads-date-a-file") &&
+        !Crypto.Planted.Is("old-heads-date-a-file") &&
 #endif
         Heads?.Span.TotalMilliseconds > HeadRound.SpanMaxMs;
 
