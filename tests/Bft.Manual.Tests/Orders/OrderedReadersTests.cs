@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json.Nodes;
 using Bft.Cli.Processes;
 using Bft.Client;
 using Bft.Compatibility.Tests;
@@ -14,6 +15,7 @@ public sealed class OrderedReadersTests : IAsyncDisposable
 {
     private const string Topic = "movements";
     private const int Keys = 5;
+    private const int ListedMax = 50;
 
     private static readonly string[] Publishers = ["p0", "p1", "p2"];
     private static readonly string[] Orderers = ["orderer0", "orderer1", "orderer2", "orderer3"];
@@ -23,6 +25,7 @@ public sealed class OrderedReadersTests : IAsyncDisposable
     private readonly Dictionary<string, Received> _readers = [];
     private readonly CancellationTokenSource _reading = new();
     private readonly GatewayPorts[] _ports = [.. FreePorts.Take(6).Chunk(3).Select(ports => new GatewayPorts(ports[0], ports[1], ports[2]))];
+    private readonly int _dashboardPort = FreePorts.Take(1)[0];
     private string[] _projection = [];
     private int _published;
     private volatile bool _stops;
@@ -36,7 +39,7 @@ public sealed class OrderedReadersTests : IAsyncDisposable
         _reading.Dispose();
     }
 
-    [Fact]
+    [ProgramFact("node", "npm")]
     [Trait("Category", "Long")]
     public async Task O13_all_readers_get_one_sequence_and_a_projection_has_each_message_once()
     {
@@ -74,6 +77,7 @@ public sealed class OrderedReadersTests : IAsyncDisposable
         string[] order = _readers["library"].Lines;
         Assert.Equal(_published, order.Select(line => line.Split(' ')[1]).Distinct().Count());
         Assert.All(_readers, reader => Assert.Equal(order, reader.Value.Lines));
+        Assert.Equal(order[^ListedMax..], await ListedByDashboardAsync());
         Assert.Equal((_published, _published), (Applied(), Query("SELECT count(*) FROM stock WHERE count = 1")));
         string[] texts = [.. order.Select(line => line[(line.IndexOf(' ', StringComparison.Ordinal) + 1)..])];
         await _cluster.UntilAsync("the table has the last writes", () => texts.GroupBy(KeyOf).All(key => table.Get(key.Key)?.GetText() == key.Last()), []);
@@ -88,6 +92,7 @@ public sealed class OrderedReadersTests : IAsyncDisposable
         _projection = await CSharpCompiler.CompileAsync(_cluster.Folder.PathOf("stock"), new Page("docs/service.md").Programs[1]);
         await _cluster.InitAsync(Programs.Bft, ["client", "terminal", "stock", "gateway", .. Publishers, .. Orderers]);
         _cluster.Read();
+        await FeedReader.PrepareAsync(_cluster);
         await _cluster.StartWitnessesAsync();
         await _cluster.RunAsync(Programs.Bft, ["topic", "add", Topic, "--ordered"]);
         foreach (string name in Orderers)
@@ -104,6 +109,8 @@ public sealed class OrderedReadersTests : IAsyncDisposable
         _readers["HTTP"] = clients.Http;
         _readers["MQTT"] = clients.Mqtt;
         _readers["AMQP"] = clients.Amqp;
+        _readers["JavaScript"] = FeedReader.Start(_cluster, Topic, _ports);
+        _cluster.Start(Programs.Bft, ["dashboard", "--identity", "client", "--port", $"{_dashboardPort}"]);
         Received library = _readers["library"] = new Received();
         Received messages = _readers["bus"] = new Received();
         Received command = _readers["command"] = new Received();
@@ -149,7 +156,7 @@ public sealed class OrderedReadersTests : IAsyncDisposable
 
     private ChildProcess StartGateway(int index) => _cluster.Start(Programs.Bft,
     [
-        "gateway", "--identity", "gateway", "--standby", "--data", $"gateway{index}", "--topic", Topic, "--vhost", $"/={Topic}",
+        "gateway", "--identity", "gateway", "--standby", "--data", $"gateway{index}", "--topic", Topic, "--public", Topic, "--vhost", $"/={Topic}",
         "--http", $"127.0.0.1:{_ports[index].Http}", "--mqtt", $"127.0.0.1:{_ports[index].Mqtt}", "--amqp", $"127.0.0.1:{_ports[index].Amqp}",
     ]);
 
@@ -158,6 +165,14 @@ public sealed class OrderedReadersTests : IAsyncDisposable
         .. _projection, "--urls=http://127.0.0.1:0", $"--Database={Database}", $"--Bft:ClusterFile={_cluster.ClusterPath}",
         $"--Bft:KeyFile={_cluster.KeyFileOf("stock")}",
     ]);
+
+    private async Task<IEnumerable<string>> ListedByDashboardAsync()
+    {
+        using HttpClient http = new(new SocketsHttpHandler { UseProxy = false });
+        Uri route = new($"http://127.0.0.1:{_dashboardPort}/api/messages?topic={Topic}&count={ListedMax}");
+        JsonArray newestFirst = JsonNode.Parse(await http.GetStringAsync(route, _cluster.Timeout))!["messages"]!.AsArray();
+        return newestFirst.Select(message => $"{message!["orderPosition"]} {message["payload"]}").Reverse();
+    }
 
     private async Task<string> LeaderAsync() =>
         (await _cluster.RunAsync(Programs.Bft, ["order", "status", Topic, "--identity", "client", "--json"])).Events("order").Single().Text("leader")!;
