@@ -25,7 +25,7 @@ internal static class Question
             Retry retry = new(SlowingDown, connection.Time) { When = AsksToSlowDown };
             return (await retry.RunAsync(token => AskOnceAsync(connection, ask, token), cancellationToken).ConfigureAwait(false), false);
         }
-        catch (RpcException error) when (cancellationToken.IsCancellationRequested)
+        catch (Exception error) when (cancellationToken.IsCancellationRequested && error is (RpcException or SessionEndedException))
         {
             throw new OperationCanceledException(error.Message, error, cancellationToken);
         }
