@@ -1,6 +1,5 @@
 using System.Buffers;
 using Bft.Protocol.Model;
-using Bft.Wire.Encoding;
 
 namespace Bft.Wire.Frames;
 
@@ -9,15 +8,7 @@ internal readonly record struct StalledOrder(Topic Topic, long Seconds)
 {
     public static bool TryRead(in ReadOnlySequence<byte> bytes, out StalledOrder order)
     {
-        ReadOnlySequence<byte> topic = default;
-        long seconds = 0;
-        FieldReader reader = new(bytes);
-        while (reader.Next())
-        {
-            _ = reader.Bytes(1, ref topic) || reader.Number(2, ref seconds);
-        }
-
-        bool read = reader.IsWhole & topic.TryTopic(out Topic name);
+        bool read = TopicFigure.TryRead(bytes, out Topic name, out long seconds);
         order = new StalledOrder(name, seconds);
         return read;
     }

@@ -253,15 +253,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
 
     private static bool TrySize(in ReadOnlySequence<byte> bytes, out TopicSize size)
     {
-        ReadOnlySequence<byte> topic = default;
-        long length = 0;
-        FieldReader reader = new(bytes);
-        while (reader.Next())
-        {
-            _ = reader.Bytes(1, ref topic) || reader.Number(2, ref length);
-        }
-
-        bool read = reader.IsWhole & topic.TryTopic(out Topic name);
+        bool read = TopicFigure.TryRead(bytes, out Topic name, out long length);
         size = new TopicSize(name, length);
         return read;
     }
