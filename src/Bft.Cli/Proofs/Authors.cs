@@ -26,7 +26,8 @@ internal sealed class Authors(ClusterFile cluster)
         }
 
         string full = cluster.Ownership.Organisations is [var only] && !name.Contains('@', StringComparison.Ordinal) ? $"{name}@{only.Name}" : name;
-        return [.. _keys[full].Concat(cluster.Ownership.Clients.Select(client => client.Key)).Where(key => NamesOf(key).Contains(full, StringComparer.Ordinal))];
+        IEnumerable<PublicKey> ofOrganisations = cluster.Ownership.Clients.Select(client => client.Key);
+        return [.. _keys[full].Concat(ofOrganisations).Where(key => NamesOf(key).Contains(full, StringComparer.Ordinal))];
     }
 
     /// <summary>Says what a reader should know before it relies on the names of these keys.</summary>

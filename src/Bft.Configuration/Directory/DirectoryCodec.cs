@@ -56,7 +56,11 @@ internal static class DirectoryCodec
         });
         if (sorted.Any(one => one.Orderer is not null))
         {
-            Array.ForEach(sorted, one => writer.List<PublicKey>(one.Orderer is { } key ? [key] : [], writer.Key));
+            foreach (Organisation one in sorted)
+            {
+                PublicKey[] orderers = one.Orderer is { } key ? [key] : [];
+                writer.List(orderers, writer.Key);
+            }
         }
     });
 

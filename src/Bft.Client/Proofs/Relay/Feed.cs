@@ -48,7 +48,8 @@ internal sealed class Feed(ProofRelay relay, RelayedTopic topic, FeedOutput outp
                 Task<HeadRound> asking = topic.GetRoundAsync(OwesRound ? SettleMs : RoundMs / 2).WaitAsync(cancellationToken);
                 await FollowUntilAsync(asking).ConfigureAwait(false);
                 round = await asking.ConfigureAwait(false);
-                await FollowUntilAsync(Task.Delay(TimeSpan.FromMilliseconds(_reader.HasReached(round) ? 0 : SettleMs), Time, cancellationToken)).ConfigureAwait(false);
+                TimeSpan settling = TimeSpan.FromMilliseconds(_reader.HasReached(round) ? 0 : SettleMs);
+                await FollowUntilAsync(Task.Delay(settling, Time, cancellationToken)).ConfigureAwait(false);
             }
 
             await SendAsync(round, cancellationToken).ConfigureAwait(false);
