@@ -11,6 +11,9 @@ internal sealed record Placement(CharterChain Chain, VotedCut Cut, long Position
 
     public bool HasProof => _cut.HasVotes;
 
+    /// <summary>The first cut has what the topic held before its order began. See <see cref="EarlierSlots"/>.</summary>
+    public bool IsInFirstCut => _cut.Cut.First == 0;
+
     /// <exception cref="OrderException">The votes are lost, so no receipt or export can show the position.</exception>
     public VotedCut Cut => HasProof ? _cut : throw new OrderException(
         Chain.Genesis.Topic,

@@ -12,6 +12,7 @@ internal sealed class OrdererRun
     private const long ReadMs = 60_000;
     private const long ReportMs = 60_000;
     private const long StalledMs = 10_000;
+    private const long CollectMs = 5000;
 
     /// <summary>An orderer needs no bodies, so it asks for a subject that nobody uses (R8).</summary>
     private static readonly SubscriptionOptions WithoutBodies = new() { Subjects = ["$bft/none"], QueueBytesMax = 4 * 1024 * 1024 };
@@ -241,12 +242,15 @@ internal sealed class OrdererRun
     private async Task ReadTopicAsync(Cursor start, CancellationTokenSource reading)
     {
         Dictionary<StreamId, StreamHeader> headers = []; // bound: the topic's streams
-        IOrderFeed feed = await new OrderHost(_client, _order, WithoutBodies, reading.Token).OpenAsync(start, null).ConfigureAwait(false);
+        OrderHost host = new(_client, _order, WithoutBodies, reading.Token);
+        Cursor? head = start.Positions.Count == 0 ? (await host.GetHeadAsync(Topic).ConfigureAwait(false)).Positions : null;
+        EarlierSlots slots = new(_orderer, head ?? new Cursor(Topic));
+        IOrderFeed feed = await host.OpenAsync(start, head).ConfigureAwait(false);
         await using (feed.ConfigureAwait(false))
         {
             while (true)
             {
-                FeedItem? item = await feed.NextAsync(ReadMs).ConfigureAwait(false);
+                FeedItem? item = await feed.NextAsync(slots.IsCollecting ? CollectMs : ReadMs).ConfigureAwait(false);
                 item?.Release();
 
                 // O2: deleted slots get their positions too, but a gap names its stream only by the id.
@@ -261,16 +265,18 @@ internal sealed class OrdererRun
                     reading.Token.ThrowIfCancellationRequested();
                     if (item?.Batch?.Batch.Statement.Statement is { } batch)
                     {
-                        _orderer.OnSlots(batch.Header, batch.Sequence.Following, batch.Ancestor, NowMs);
+                        slots.Add(batch.Header, batch.Sequence.Following, batch.Ancestor, NowMs);
                     }
                     else if (item?.Gap is { IsLost: false } deleted && headers.TryGetValue(deleted.Stream, out StreamHeader? header))
                     {
-                        _orderer.OnSlots(header, deleted.Floor, default, NowMs);
+                        slots.Add(header, deleted.Floor, default, NowMs);
                     }
                     else if (item?.Purge is { } purge)
                     {
                         _orderer.OnPurged(purge.Counter);
                     }
+
+                    slots.OnRead(item, NowMs);
                 }
 
                 _changed.Set();

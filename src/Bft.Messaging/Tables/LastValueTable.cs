@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text;
 using Bft.Client;
+using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -38,6 +39,7 @@ public sealed class LastValueTable : IAsyncDisposable
     private ulong? _purgedUpTo;
     private bool _isFull;
     private bool _isOrdered;
+    private bool _hasOrderEnded;
 
     private LastValueTable(long bytesPerPublisherMax, OrganisationShares shares, TimeProvider time)
     {
@@ -71,7 +73,7 @@ public sealed class LastValueTable : IAsyncDisposable
             lock (_gate)
             {
                 long nowMs = Advance();
-                return [.. _byVersion.Values.Where(IsPresent).OrderBy(entry => RankOf(entry, nowMs)).Select(entry => entry.Value.Message)];
+                return [.. _byVersion.Values.Where(entry => IsPresent(entry, nowMs)).OrderBy(entry => RankOf(entry, nowMs)).Select(entry => entry.Value.Message)];
             }
         }
     }
@@ -103,7 +105,7 @@ public sealed class LastValueTable : IAsyncDisposable
         {
             long nowMs = Advance();
             return _writers.Values.Select(writer => writer.Entries[name])
-                .Where(entry => entry is not null && IsPresent(entry)).MaxBy(entry => RankOf(entry!, nowMs))?.Value.Message;
+                .Where(entry => entry is not null && IsPresent(entry, nowMs)).MaxBy(entry => RankOf(entry!, nowMs))?.Value.Message;
         }
     }
 
@@ -112,8 +114,8 @@ public sealed class LastValueTable : IAsyncDisposable
     {
         lock (_gate)
         {
-            Advance();
-            return WriterOf(publisher)?.Entries[Convert.ToBase64String(key)] is { } entry && IsPresent(entry) ? entry.Value.Message : null;
+            long nowMs = Advance();
+            return WriterOf(publisher)?.Entries[Convert.ToBase64String(key)] is { } entry && IsPresent(entry, nowMs) ? entry.Value.Message : null;
         }
     }
 
@@ -177,14 +179,14 @@ public sealed class LastValueTable : IAsyncDisposable
     }
 
     /// <summary>Returns a publisher's last message for each key, including deletions.</summary>
-    internal Written<ReceivedMessage>[] WritesOf(PublicKey publisher)
+    internal (Write Write, ReceivedMessage Message, OrderPosition Place)[] WritesOf(PublicKey publisher)
     {
         lock (_gate)
         {
+            long nowMs = Advance();
             Writer? writer = WriterOf(publisher);
-            return [.. _byVersion.Values.Where(entry => WriterOf(entry.Write.Publisher) == writer)
-                .Select(entry => new Written<ReceivedMessage>(
-                    entry.Write, IsPresent(entry) ? entry.Value.Message : entry.Value.Message.AsDeletion(), entry.Bytes))];
+            return [.. _byVersion.Values.Where(entry => WriterOf(entry.Write.Publisher) == writer).Select(entry =>
+                (entry.Write, IsPresent(entry, nowMs) ? entry.Value.Message : entry.Value.Message.AsDeletion(), entry.Value.Place))];
         }
     }
 
@@ -254,36 +256,44 @@ public sealed class LastValueTable : IAsyncDisposable
         }
     }
 
-    /// <summary>Returns where a value stands in the order. A round's copy keeps the place of its original.</summary>
-    internal static OrderPosition? PlaceOf(ReceivedMessage message) =>
-        message.Envelope.CopyOf < message.OrderPosition ? message.Envelope.CopyOf : message.OrderPosition;
+    private (OrderPosition, (long, long, Incarnation, PublicKey, Sequence, int)) RankOf(Written<Entry> entry, long nowMs) =>
+        (_isOrdered ? entry.Value.Place : default, entry.Write.RankAt(nowMs));
 
-    private (OrderPosition?, (long, long, Incarnation, PublicKey, Sequence, int)) RankOf(Written<Entry> entry, long nowMs) =>
-        (_isOrdered ? PlaceOf(entry.Value.Message) : null, entry.Write.RankAt(nowMs));
-
-    /// <summary>In an ordered topic, a deletion also ends the earlier values of other publishers.</summary>
-    private bool IsPresent(Written<Entry> entry)
+    /// <summary>In an ordered topic, a deletion also ends the earlier values of other publishers. They do not return when the order ends.</summary>
+    private bool IsPresent(Written<Entry> entry, long nowMs)
     {
-        ReceivedMessage message = entry.Value.Message;
-        if (message.Envelope.IsDelete || !_isOrdered)
+        if (entry.Value.Message.Envelope.IsDelete)
         {
-            return !message.Envelope.IsDelete;
+            return false;
         }
 
-        string key = Convert.ToBase64String(message.Key.Span);
-        return !_writers.Values.Any(writer =>
-            writer.Entries[key]?.Value.Message is { Envelope.IsDelete: true } deletion && Nullable.Compare(PlaceOf(deletion), PlaceOf(message)) > 0);
+        if (!_isOrdered && !_hasOrderEnded)
+        {
+            return true;
+        }
+
+        return !RivalsOf(entry).Any(other => other.Value.Message.Envelope.IsDelete
+            && (_isOrdered ? other.Value.Place > entry.Value.Place : other.Write.RankAt(nowMs).CompareTo(entry.Write.RankAt(nowMs)) > 0));
     }
 
-    private ReceivedMessage[] NewerThan(long version) => _version - version < _byVersion.Count
-        ? [.. Enumerable.Range(1, (int)(_version - version))
-            .Select(step => _byVersion.GetValueOrDefault(version + step)?.Value.Message).OfType<ReceivedMessage>().Where(IsChange)]
-        : [.. _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value.Value.Message).Where(IsChange)];
+    /// <summary>Returns each publisher's last write of an entry's key.</summary>
+    private IEnumerable<Written<Entry>> RivalsOf(Written<Entry> entry)
+    {
+        string key = Convert.ToBase64String(entry.Value.Message.Key.Span);
+        return _writers.Values.Select(writer => writer.Entries[key]).OfType<Written<Entry>>();
+    }
+
+    private IEnumerable<ReceivedMessage> NewerThan(long version)
+    {
+        IEnumerable<Written<Entry>> newer = _version - version < _byVersion.Count
+            ? Enumerable.Range(1, (int)(_version - version)).Select(step => _byVersion.GetValueOrDefault(version + step)).OfType<Written<Entry>>()
+            : _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value);
+        return newer.Where(IsChange).Select(entry => entry.Value.Message);
+    }
 
     /// <summary>A watcher applies changes as they come, so it must not get a round's copy of a value that was replaced.</summary>
-    private bool IsChange(ReceivedMessage message) => !_isOrdered || message.Envelope.CopyOf is null
-        || !_writers.Values.Any(writer =>
-            writer.Entries[Convert.ToBase64String(message.Key.Span)]?.Value.Message is { } other && PlaceOf(other) > PlaceOf(message));
+    private bool IsChange(Written<Entry> entry) =>
+        !_isOrdered || entry.Value.Message.Envelope.CopyOf is null || !RivalsOf(entry).Any(other => other.Value.Place > entry.Value.Place);
 
     private async Task RunAsync(MessageBus bus, Topic topic, SubjectFilter? filter, Cursor head)
     {
@@ -344,7 +354,10 @@ public sealed class LastValueTable : IAsyncDisposable
     {
         lock (_gate)
         {
-            _isOrdered = batch.OrderPosition is not null || (_isOrdered && bus.Client.Cluster.OrderOf(batch.Header.Topic) is not null);
+            ClusterFile cluster = bus.Client.Cluster;
+            bool hasOrder = cluster.OrderOf(batch.Header.Topic) is not null;
+            _isOrdered = batch.OrderPosition is not null || (_isOrdered && hasOrder);
+            _hasOrderEnded = !hasOrder && !cluster.Directory.OrderHistory.Of(batch.Header.Topic.Name).IsEmpty;
             if (StreamLink.Of(batch) is { } link)
             {
                 _links.Add(link);
@@ -431,10 +444,10 @@ public sealed class LastValueTable : IAsyncDisposable
         message.IsLarge ? "a table holds no large messages."
         : message.Error is { } error ? $"the table cannot read it. {error.Description}"
         : message.Envelope.Round is null && message.Key.IsEmpty ? "a table holds only messages with a key."
-        : Fold(message, Write.Of(delivery, message.Envelope));
+        : Fold(message, Write.Of(delivery, message.Envelope), Write.PlaceOf(delivery, message.Envelope));
 
     /// <summary>Returns null, or why there is no room for the message.</summary>
-    private string? Fold(ReceivedMessage message, Write write)
+    private string? Fold(ReceivedMessage message, Write write, OrderPosition place)
     {
         lock (_gate)
         {
@@ -458,13 +471,13 @@ public sealed class LastValueTable : IAsyncDisposable
 
             long nowMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
             string key = Convert.ToBase64String(message.Key.Span);
-            Written<Entry> written = new(write, new Entry(message), bytes);
-            if (entries[key]?.Value.Message is { } present && PlaceOf(present) > PlaceOf(message))
+            Written<Entry> written = new(write, new Entry(message, place), bytes);
+            if (message.OrderPosition is not null && entries[key]?.Value.Place > place)
             {
                 return null;
             }
 
-            if (message.OrderPosition is null ? entries.Add(key, written, nowMs) : entries.Replace(key, written))
+            if (place == default ? entries.Add(key, written, nowMs) : entries.Replace(key, written))
             {
                 return null;
             }
@@ -506,9 +519,11 @@ public sealed class LastValueTable : IAsyncDisposable
         }
     }
 
-    private sealed class Entry(ReceivedMessage message)
+    private sealed class Entry(ReceivedMessage message, OrderPosition place)
     {
         public ReceivedMessage Message => message;
+
+        public OrderPosition Place => place;
 
         /// <summary>The table's version when this message last became its key's value.</summary>
         public long Version { get; set; }

@@ -97,7 +97,8 @@ public sealed class RetainedMessages<T>
     }
 
     /// <summary>Takes the copy of a delivery. Returns false if it has no room, in which case its name has no message.</summary>
-    public bool Add(in Delivery delivery, T message) => Add(Write.Of(delivery, message.Envelope), message, delivery.OrderPosition is not null);
+    public bool Add(in Delivery delivery, T message) =>
+        Add(Write.Of(delivery, message.Envelope), message, isOrdered: Write.PlaceOf(delivery, message.Envelope) != default);
 
     /// <summary>Removes the messages that a purge has deleted. Pass its <see cref="TopicPurged.Counter"/>.</summary>
     public void Purge(ulong counter)

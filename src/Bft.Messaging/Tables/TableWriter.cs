@@ -184,26 +184,26 @@ internal sealed class TableWriter : IAsyncDisposable
 
         _hasTakenOver = true;
         await table.DisposeAsync().ConfigureAwait(false);
-        await Task.WhenAll(table.WritesOf(_bus.Client.Identity).Select(last => InTurn(Encoding.UTF8.GetString(last.Value.Key.Span), async row =>
+        await Task.WhenAll(table.WritesOf(_bus.Client.Identity).Select(last => InTurn(Encoding.UTF8.GetString(last.Message.Key.Span), async row =>
         {
             if (row.Position is not { } own || IsPurged(row) || table.HasPassed(own))
             {
                 // A copy keeps the time that counted for the original, or it would count as new as this stream.
-                Envelope envelope = last.Value.Envelope;
+                Envelope envelope = last.Message.Envelope;
                 envelope = envelope with
                 {
                     Time = envelope.Time ?? DateTimeOffset.FromUnixTimeMilliseconds(last.Write.StartMs),
-                    CopyOf = IsOrdered ? LastValueTable.PlaceOf(last.Value) ?? default : null,
+                    CopyOf = IsOrdered ? last.Place : null,
                 };
                 if (envelope.IsDelete && row.Value is not null)
                 {
                     // The last copy may be younger than the deletion, and would count again when that expires.
-                    await _bus.Publishers.SendAsync(_topic, envelope.Wrap(last.Value.Content), _ending.Token).ConfigureAwait(false);
+                    await _bus.Publishers.SendAsync(_topic, envelope.Wrap(last.Message.Content), _ending.Token).ConfigureAwait(false);
                 }
 
                 row.Position = null;
-                row.Value = envelope.IsDelete || envelope.IsSealed ? null : envelope.Wrap(last.Value.Content);
-                row.Counter = last.Value.Counter;
+                row.Value = envelope.IsDelete || envelope.IsSealed ? null : envelope.Wrap(last.Message.Content);
+                row.Counter = last.Message.Counter;
             }
         }))).ConfigureAwait(false);
     }

@@ -1,6 +1,7 @@
 using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Model;
+using Bft.Protocol.Ordering;
 
 namespace Bft.Messaging;
 
@@ -21,6 +22,18 @@ internal readonly record struct Write(PublicKey Publisher, Incarnation Incarnati
 
     public static Write Of(in Delivery delivery, Envelope envelope) => new(
         delivery.Publisher, delivery.Incarnation, delivery.Sequence, delivery.Position, envelope.Time?.ToUnixTimeMilliseconds(), delivery.IsPossibleRepeat);
+
+    /// <summary>Returns where a write stands in the topic's order. A round's copy keeps the place of its original.</summary>
+    /// <returns>The default for a write from before the order, or without one. Its time then decides.</returns>
+    public static OrderPosition PlaceOf(in Delivery delivery, Envelope envelope)
+    {
+        if (delivery.OrderPosition is not { } position || delivery.Batch.Placement!.IsInFirstCut)
+        {
+            return default;
+        }
+
+        return envelope.CopyOf is { } original && original < position ? original : position;
+    }
 
     /// <summary>Returns the time that counts: the claimed one, or else the start of the stream, or else none.</summary>
     public long TimeAt(long nowMs) => TimeMs <= nowMs + AheadMaxMs ? TimeMs.Value : StartMs <= nowMs + AheadMaxMs ? StartMs : -1;
