@@ -9,9 +9,6 @@ namespace Bft.Client;
 /// <summary>Makes an <see cref="OrderStatus"/> of the orderers' last records and the topic's end.</summary>
 internal sealed class OrderSurvey(BftClient client, Topic topic)
 {
-    /// <summary>An orderer with work that waits writes at least this often.</summary>
-    private static readonly TimeSpan Silence = TimeSpan.FromSeconds(30);
-
     /// <summary>This is enough to replace a failed leader.</summary>
     private const long WaitMaxMs = 2 * Orderer.TimeoutMs;
 
@@ -110,7 +107,7 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
             Height = cuts.Height,
             OrderedBatches = cuts.End,
             WaitingBatches = waiting,
-            WhyStalled = isStalled ? Explain(orderers, charter.Quorum, absent, cuts.Height) : null,
+            WhyStalled = isStalled ? Explain(orderers, charter.Quorum, absent) : null,
             AbsentOrderers = absent,
             Successors = handover?.Charter.Orderers ?? [],
             NextOrderers = isReplacing ? entry.Orderers : [],
@@ -141,8 +138,8 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
         .Select(key => _latest.GetValueOrDefault(key)?.Commit?.Cut.Replacement).OfType<Replacement>()
         .FirstOrDefault(next => chain.ApprovalOf(next.Charter) == next.Approvals.Vote && chain.IsQuorum(next.Approvals));
 
-    /// <summary>An orderer that runs during a stall shows that it waits, so the others are down or cut off.</summary>
-    private string Explain(OrdererInfo[] orderers, int quorum, Dictionary<PublicKey, string> absent, long height)
+    /// <summary>Records cannot show for sure who is down, so this says only who has been silent for how long.</summary>
+    private string Explain(OrdererInfo[] orderers, int quorum, Dictionary<PublicKey, string> absent)
     {
         Topic records = CutReader.TopicOf(topic);
         PublicKey[] barred = [.. orderers.Select(one => one.Key).Where(key => !client.Cluster.MayPublish(records, key))];
@@ -158,25 +155,23 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
             return $"It needs {quorum} of its {orderers.Length} orderers. {string.Join(' ', reasons)}";
         }
 
-        // O6: those that run answer each other's repeats, so their last records are close together.
-        DateTimeOffset? newest = orderers.Max(one => one.LastRecord);
-        OrdererInfo[] silent = [.. orderers.Where(one => !(client.Time.GetUtcNow() - one.LastRecord < Silence) || absent.ContainsKey(one.Key)
-            || newest - one.LastRecord > TimeSpan.FromMilliseconds(Orderer.TimeoutMs)
-            || _latest.GetValueOrDefault(one.Key) is not { } record
-            || (record.State == OrdererState.Normal && HeightOf(record) <= height && record.Call <= (record.Opening?.Vote.Term ?? 0)))];
-        string names = NamesOf(silent.Select(one => one.Key).Except(absent.Keys));
-        int active = orderers.Length - silent.Length;
-        if (active >= quorum)
-        {
-            return "Enough of its orderers are at work, but they have not agreed on a cut yet. Their logs say why.";
-        }
-
-        string reason = $"Only {active} of its {orderers.Length} orderers are at work, and it needs {quorum}. "
-            + $"Start `bft order run` for {names}, or read their logs.";
+        // Without a quorum at least so many are missing, and O6 makes the others repeat their records.
+        OrdererInfo[] willing = [.. orderers.Where(one => !absent.ContainsKey(one.Key)).OrderBy(one => one.LastRecord)];
+        string names = NamesOf(willing.Take(willing.Length - quorum + 1).Select(one => one.Key));
+        string reason = $"It needs {quorum} of its {orderers.Length} orderers. The longest silent: {names}. Start `bft order run` there, "
+            + $"or read the logs. The last records: {string.Join(", ", willing.Select(AgeOf))}.";
         TopicRules rules = client.Cluster.RulesOf(records);
         bool hasShare = (rules.EnforcedPromise is not null || rules.Holders is not []) && rules.Owner?.RetainBytes is not null;
         return PlainText.Escape(hasShare ? $"{reason} They also wait while their records fill the owner's retainBytes." : reason);
 
         string NamesOf(IEnumerable<PublicKey> keys) => string.Join(", ", keys.Select(client.Cluster.LabelOf));
+    }
+
+    private string AgeOf(OrdererInfo orderer)
+    {
+        string name = client.Cluster.LabelOf(orderer.Key);
+        return client.Time.GetUtcNow() - orderer.LastRecord is { } age
+            ? FormattableString.Invariant($"{name} {Math.Max(0, age.TotalSeconds):0} s ago")
+            : $"{name} none";
     }
 }
