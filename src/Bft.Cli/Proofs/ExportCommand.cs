@@ -26,7 +26,7 @@ internal static class ExportCommand
     private static readonly Option<bool> NoHeads = new("--no-heads")
     {
         Description = "Leave out the witnesses' signed heads, which prove that the file is complete. "
-            + "It implies --no-order, unless you give --ordered.",
+            + "It implies --no-order. With --ordered, the export of a stalled order ends at its last position.",
     };
 
     private static readonly Option<bool> NoOrder = new("--no-order")
@@ -87,6 +87,11 @@ internal static class ExportCommand
         if (run.WhyNoOrder is { } whyNoOrder)
         {
             Session.Warn($"warning: the export does not prove the topic's order. {whyNoOrder}");
+        }
+
+        if (run.StalledAt is { } position)
+        {
+            Session.Warn($"warning: the order is stalled, so the export ends before the position {position}, and lacks the messages that wait.");
         }
 
         if (run.WhyNoHeads is { } why)

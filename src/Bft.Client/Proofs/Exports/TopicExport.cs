@@ -10,6 +10,8 @@ namespace Bft.Client;
 /// <param name="client">The client that reads.</param>
 public sealed class TopicExport(BftClient client)
 {
+    private const string StallAdvice = "To prove the positions that it has given, export again with --ordered --no-heads.";
+
     private readonly BftClient _client = client ?? throw new ArgumentNullException(nameof(client));
     private long _total;
     private long _skipped;
@@ -32,6 +34,9 @@ public sealed class TopicExport(BftClient client)
     /// <summary>Sentences that say why an export of a whole topic could not follow the topic's order, or null.</summary>
     public string? WhyNoOrder { get; private set; }
 
+    /// <summary>The position at which the export ends, because the order is stalled there.</summary>
+    internal long? StalledAt { get; private set; }
+
     /// <summary>The number of messages that are written.</summary>
     public long Messages { get; private set; }
 
@@ -53,7 +58,8 @@ public sealed class TopicExport(BftClient client)
     /// <summary>Writes the export. If this fails, the output counts as truncated.</summary>
     /// <remarks>
     /// An export of a whole topic with heads proves the topic's order, if it has one. While that is stalled, the export has all
-    /// messages without their positions, and its <see cref="Verdict"/> is partial.
+    /// messages without their positions, and its <see cref="Verdict"/> is partial. An export that demands the order then waits.
+    /// Without <see cref="IncludesHeads"/>, it ends with the last message that has a position.
     /// </remarks>
     /// <param name="topic">The topic.</param>
     /// <param name="output">The caller keeps it, and closes it.</param>
@@ -73,6 +79,13 @@ public sealed class TopicExport(BftClient client)
         bool isOrderImplied = withHeads && start is { Ordered: false, IgnoreOrder: false, KnownEnd: null }
             && await HasWorkingOrderAsync(name, cancellationToken).ConfigureAwait(false);
         IsOrdered = isOrderImplied || start.DemandsOrder;
+        if (start.DemandsOrder && !IncludesHeads)
+        {
+            OrderStatus status = await _client.UntilAnsweredAsync(token => _client.Orders.GetStatusAsync(topic, token), cancellationToken)
+                .ConfigureAwait(false);
+            StalledAt = status.WhyStalled is null ? null : status.OrderedBatches;
+        }
+
         ExportWriter writer = new(output, _client.Cluster.Committee.Cluster, name);
         Host host = new(this, name, writer, output, cancellationToken);
         ExportRun run = new(host, writer, name) { IsOrderImplied = isOrderImplied };
@@ -103,7 +116,7 @@ public sealed class TopicExport(BftClient client)
             }
 
             OrderStatus status = await _client.Orders.GetStatusAsync(topic.Name, token).ConfigureAwait(false);
-            WhyNoOrder = status.WhyStalled is { } reason ? $"The order is stalled. {reason}" : null;
+            WhyNoOrder = status.WhyStalled is { } reason ? $"The order is stalled. {reason} {StallAdvice}" : null;
             return WhyNoOrder is null;
         },
         cancellationToken);
@@ -173,6 +186,11 @@ public sealed class TopicExport(BftClient client)
                 export._total += end.Positions.Sum(
                     at => Math.Max(0, (long)at.Value.Next.Value - (long)subscription.Start.PositionOf(at.Key).Next.Value));
                 export.Unconfirmed = subscription.UnconfirmedTips;
+                if ((options.StartAtPosition?.Batch ?? 0) >= export.StalledAt)
+                {
+                    return new Cursor(topic);
+                }
+
                 await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
                 {
                     export._isWriting = true;
@@ -196,6 +214,10 @@ public sealed class TopicExport(BftClient client)
                     }
 
                     export._isWriting = false;
+                    if (batch.OrderPosition?.Batch + 1 >= export.StalledAt)
+                    {
+                        return new Cursor(topic);
+                    }
                 }
 
                 return end;
