@@ -68,9 +68,12 @@ public sealed class ClientOrders
     /// <returns>Those positions, and the positions up to the last ones ahead of the cursor whose cuts are missing.</returns>
     internal async Task<(Cursor Streams, SlotsSkipped? Missing)> ToStreamsAsync(Cursor cursor, CancellationToken cancellationToken)
     {
-        if (_client.Cluster.OrderOf(cursor.Topic) is not { } id || !cursor.Positions.TryGetValue(new StreamId(id), out CursorPosition at))
+        ClusterFile cluster = _client.Cluster;
+        if (cluster.OrderOf(cursor.Topic) is not { } id || !cursor.Positions.TryGetValue(new StreamId(id), out CursorPosition at))
         {
-            return (cursor, null);
+            return cluster.Directory.OrderHistory.Of(cursor.Topic.Name).Any(ended => cursor.PositionOf(new StreamId(ended)) != default)
+                ? throw new OrderException(cursor.Topic, "the cursor has a position in an order that has ended. Reset the cursor, or delete it.")
+                : (cursor, null);
         }
 
         Cursor streams = await _client.GetHeadAsync(cursor.Topic, cancellationToken).ConfigureAwait(false);

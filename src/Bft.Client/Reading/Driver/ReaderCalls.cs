@@ -1,3 +1,4 @@
+using Bft.Configuration;
 using Bft.Protocol.Membership;
 using Bft.Protocol.Model;
 using Bft.Protocol.Transfers;
@@ -168,7 +169,11 @@ internal sealed class ReaderCalls
     private void OnEnd(SubscriptionLink link, WitnessIndex witness, EndFrame end)
     {
         string text = PlainText.Escape(end.Text);
-        Close(link, end.Reason == EndReason.Purged ? null : $"The witness ended the subscription ({end.Reason}): {text}");
+
+        // The end of an order takes the right to read its records. The order's reader goes on without them, or says why it cannot.
+        bool isExpected = end.Reason == EndReason.Purged
+            || (end.Reason == EndReason.NotAllowed && _setup.Topic.Name.StartsWith(BuiltInTopics.Order, StringComparison.Ordinal));
+        Close(link, isExpected ? null : $"The witness ended the subscription ({end.Reason}): {text}");
         if (end.Reason == EndReason.NotAllowed)
         {
             OnNotAdmitted(witness, text);
