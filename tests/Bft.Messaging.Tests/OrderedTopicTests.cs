@@ -68,6 +68,99 @@ public sealed class OrderedTopicTests : ClusterTest
     }
 
     [Fact]
+    public async Task A_table_keeps_its_values_when_its_topic_gets_an_order_and_when_that_ends()
+    {
+        const string Berths = "berths";
+        BftClient admin = Cluster.Connect("admin@default");
+        await admin.Directory.ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Berths, ["*"], ["*"])), Limit);
+
+        // Whichever stream is ordered first has the newer value of one key.
+        await Alice.PutAsync(Berths, "x", Text("old"), Limit);
+        await Bob.PutAsync(Berths, "y", Text("old"), Limit);
+        await Alice.PutAsync(Berths, "z", Text("own"), Limit);
+        await Bob.PutAsync(Berths, "x", Text("new"), Limit);
+        await Alice.PutAsync(Berths, "y", Text("new"), Limit);
+        await Bob.DeleteAsync(Berths, "z", Limit);
+        Assert.Equal("new new own", await ValuesAsync());
+
+        await admin.Directory.ChangeAsync(edit => edit.SetOrderers(Berths), Limit);
+        await PlaceAsync(() => Carol.PutAsync(Berths, "other", Text("1"), Limit), Berths);
+        Assert.Equal("new new own", await ValuesAsync());
+
+        await PlaceAsync(() => Carol.DeleteAsync(Berths, "x", Limit), Berths);
+        await PlaceAsync(() => Bob.PutAsync(Berths, "z", Text("later"), Limit), Berths);
+        Assert.Equal("- new later", await ValuesAsync());
+
+        await admin.Directory.ChangeAsync(edit => edit.EndOrder(Berths), Limit);
+        Assert.Equal("- new later", await ValuesAsync());
+
+        async Task<string> ValuesAsync()
+        {
+            await Carol.Client.Directory.RefreshAsync(Limit);
+            await using LastValueTable table = await Carol.OpenTableAsync(Berths, Limit);
+            return string.Join(' ', "xyz".Select(key => table.Get($"{key}")?.GetText() ?? "-"));
+        }
+    }
+
+    [Fact]
+    public async Task A_cursor_that_begins_inside_a_large_message_gets_that_in_a_later_run()
+    {
+        System.IO.Pipelines.Pipe content = new(new(pauseWriterThreshold: 0));
+        Task<PublishedMessage> large = Alice.PublishLargeAsync(Ships, content.Reader.AsStream(), null, null, Limit);
+        await content.Writer.WriteAsync(new byte[3 << 20], Limit);
+        while ((await Bob.Client.Orders.GetStatusAsync(Ships, Limit)).OrderedBatches == 0)
+        {
+            await Task.Delay(20, Limit);
+        }
+
+        OrderPosition start = await PlaceAsync(() => Bob.PublishAsync(Ships, Text("small"), null, Limit));
+        await Carol.Client.Cursors.ResetAsync(new(Ships), new() { CursorName = "books", StartAtPosition = start }, Limit);
+        await content.Writer.CompleteAsync();
+        await large;
+
+        IAsyncEnumerable<ReceivedMessage> read = Carol.ReadAsync(Ships, new() { CursorName = "books", UntilEnd = true }, Limit);
+        Assert.Equal(
+            ["small", $"{3 << 20}"],
+            await read.Select(one => one.Error?.Description ?? (one.IsLarge ? $"{one.Length}" : one.GetText())).ToListAsync(Limit));
+    }
+
+    [Fact]
+    public async Task The_lag_of_a_cursor_in_an_ended_order_is_an_error_that_says_so()
+    {
+        OrderPosition first = await PlaceAsync(() => Alice.PublishAsync(Ships, Text("one"), null, Limit));
+        BftClient client = Carol.Client;
+        await client.Cursors.ResetAsync(new(Ships), new() { CursorName = "books", StartAtPosition = new(first.Batch + 1) }, Limit);
+        await Cluster.Connect("admin@default").Directory.ChangeAsync(edit => edit.EndOrder(Ships), Limit);
+        await client.Directory.RefreshAsync(Limit);
+
+        OrderException error = await Assert.ThrowsAsync<OrderException>(
+            () => client.GetStreamsAsync(new(Ships), client.Cursors.Read(new(Ships), "books"), Limit));
+        Assert.Contains("an order that has ended", error.Message, StringComparison.Ordinal);
+
+        await client.Cursors.ResetAsync(new(Ships), new() { CursorName = "books" }, Limit);
+        Assert.Equal(1, (await client.GetStreamsAsync(new(Ships), client.Cursors.Read(new(Ships), "books"), Limit)).Single().Messages);
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public async Task A_stalled_order_names_its_silent_orderer_and_can_be_exported_up_to_its_last_position()
+    {
+        await PlaceAsync(() => Alice.PublishAsync(Ships, Text("agreed"), null, Limit));
+        await Cluster.StopOrderersAsync();
+        await Bob.PublishAsync(Ships, Text("waits"), null, Limit);
+
+        OrderStatus status = await OrderSurvey.TakeAsync(Carol.Client, new(Ships), hasWaited: true, Limit);
+        Assert.Matches(@"The longest silent: (\S+)\. Start `bft order run`.* The last records: \1 \d+ s ago\.", status.WhyStalled);
+
+        using MemoryStream file = new();
+        await new TopicExport(Carol.Client) { IncludesHeads = false }.WriteAsync(Ships, file, new() { Ordered = true }, Limit);
+        ExportReader reader = new(new MemoryStream(file.ToArray()), Carol.Client.Cluster.Committee);
+        Assert.Equal(new OrderPosition(0), reader.ReadNext()!.OrderPosition);
+        Assert.Null(reader.ReadNext());
+        Assert.Empty(reader.Problems);
+    }
+
+    [Fact]
     [Trait("Category", "CI")]
     public async Task A_value_that_is_published_again_before_it_expires_keeps_its_place_in_the_order()
     {
@@ -152,9 +245,9 @@ public sealed class OrderedTopicTests : ClusterTest
         await host.StopAsync(Limit);
     }
 
-    private async Task<OrderPosition> PlaceAsync(Func<Task<PublishedMessage>> publish)
+    private async Task<OrderPosition> PlaceAsync(Func<Task<PublishedMessage>> publish, string topic = Ships)
     {
-        await using OrderWatch order = await Carol.Client.Orders.WatchAsync(Ships, Limit);
+        await using OrderWatch order = await Carol.Client.Orders.WatchAsync(topic, Limit);
         return await order.WaitAsync(await publish(), Limit);
     }
 

@@ -50,6 +50,8 @@ public sealed class Subscription : ISubscription
 
     internal bool HasBatchWaiting => _reader.HasBatchWaiting;
 
+    internal bool DemandsOrder => _reader.DemandsOrder;
+
     /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>
     public async IAsyncEnumerator<Delivery> GetAsyncEnumerator(CancellationToken cancellationToken = default)

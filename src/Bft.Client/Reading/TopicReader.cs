@@ -58,6 +58,9 @@ internal sealed class TopicReader : IAsyncDisposable
 
     public Cursor Start { get; }
 
+    /// <inheritdoc cref="SourceOpener.DemandsOrder"/>
+    public bool DemandsOrder => _opener.DemandsOrder;
+
     public IDeliverySource Source => _source;
 
     public bool HasCursor => _cursor is not null;

@@ -29,7 +29,7 @@ public sealed class MessageReader : IAsyncDisposable
         _bus = bus;
         Subscription = subscription;
         _stopsWithoutKey = !options.AllowGaps && (options.CursorName is not null || options.StartAtPosition is not null);
-        _lookBacks = options.StartAtPosition is null ? null : [];
+        _lookBacks = subscription.DemandsOrder ? [] : null; // A saved position may have begun inside a large message.
         _decoder = new MessageDecoder(bus, FolderOf("spool"));
         _duplicates = duplicateWindow == 0 ? null : new DuplicateFilter(bus, subscription.Topic, duplicateWindow, FolderOf("seen"));
         if (bus.Client.LastPurgeOf(subscription.Topic) is { } purge)
