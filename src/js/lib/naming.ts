@@ -24,7 +24,8 @@ export function parseName(text: string): MessageName {
     const isInOrder = batch.orderPosition !== undefined && BigInt(batch.orderPosition) === number;
     if (stream !== undefined) return isInStream && batch.stream.startsWith(stream);
     if (publisher === undefined) return label !== undefined || batch.order ? isInOrder : isInStream;
-    const isTheirs = publisher === name || (publisher.length >= keyDigitsMin && batch.publisher.startsWith(publisher));
+    const isTheirs = publisher === name || publisher === name?.split('@')[0]
+      || (publisher.length >= keyDigitsMin && batch.publisher.startsWith(publisher));
     // Such a line may come from a reader with or without the order.
     return isTheirs && (isInOrder || (label === undefined && isInStream));
   };

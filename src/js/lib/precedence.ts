@@ -83,7 +83,7 @@ class Search {
   readonly found: ComparedMessage[][];
   private readonly links = new Map<string, Batch['continues']>();
 
-  constructor(private readonly names: MessageName[] | undefined, readonly nameOf: NameOf) {
+  constructor(private readonly names: MessageName[] | undefined, private readonly nameOf: NameOf) {
     this.found = names ? [[], []] : [[]];
   }
 
@@ -107,13 +107,24 @@ class Search {
       return length > 2 ? notProven('ambiguous', 'There are more than two messages. Name two of them.') : undefined;
     }
     for (const [i, { text }] of this.names.entries()) {
-      const { length } = this.found[i]!;
-      if (length === 0) return notProven('not-found', `There is no message ${topicName(text)}.`);
-      if (length === 1) continue;
-      return notProven('ambiguous', `Several messages are called ${topicName(text)}. `
+      const [one, other] = this.found[i]!;
+      if (!one) return notProven('not-found', `There is no message ${topicName(text)}.`);
+      if (!other) continue;
+      return notProven('ambiguous', `Several messages are called ${topicName(text)}, `
+        + `such as ${this.describe(one)} and ${this.describe(other)}. `
         + 'Name one as "order BATCH:INDEX" or as STREAM:SEQUENCE:INDEX.');
     }
     return undefined;
+  }
+
+  keyName(key: string): string {
+    const name = this.nameOf(key);
+    return name === undefined ? key.slice(0, 16) : topicName(name);
+  }
+
+  describe(it: ComparedMessage): string {
+    const batch = it.order ? `order ${it.orderPosition}` : `${it.stream.slice(0, 8)}:${it.sequence}`;
+    return `${batch}:${it.position} of ${this.keyName(it.publisher)}`;
   }
 
   /** R2: every reader gets a stream in its sequence, and after the batch that it continues. */
@@ -138,18 +149,11 @@ class Search {
 
 function compare(search: Search, verdicts: FileVerdict[], options: FileExpectations): Answer {
   const [a, b] = search.found.flat() as [ComparedMessage, ComparedMessage];
-  const keyName = (key: string) => {
-    const name = search.nameOf(key);
-    return name === undefined ? key.slice(0, 16) : topicName(name);
-  };
-  const describe = (it: ComparedMessage) => {
-    const batch = it.order ? `order ${it.orderPosition}` : `${it.stream.slice(0, 8)}:${it.sequence}`;
-    return `${batch}:${it.position} of ${keyName(it.publisher)}`;
-  };
   const topic = topicName(a.topic);
   const proven = (isBefore: boolean, why: string): Answer => {
     const [first, second] = isBefore ? [a, b] : [b, a];
-    const summary = `The message ${describe(first)} came before ${describe(second)} in the topic ${topic}. ${why}`;
+    const summary = `The message ${search.describe(first)} came before ${search.describe(second)} `
+      + `in the topic ${topic}. ${why}`;
     return { kind: isBefore ? 'before' : 'after', summary, reason: undefined };
   };
   if (a.topic !== b.topic) {
@@ -164,7 +168,7 @@ function compare(search: Search, verdicts: FileVerdict[], options: FileExpectati
   if (search.isPublishedBefore(b, a)) return proven(false, 'Their publisher gave them that sequence.');
   if (!a.order || !b.order) {
     return notProven('no-position',
-      `The messages are of different streams, and no position of ${describe(a.order ? b : a)} is proven.`);
+      `The messages are of different streams, and no position of ${search.describe(a.order ? b : a)} is proven.`);
   }
   if (a.order.id !== b.order.id) {
     return notProven('different-orders', `The positions are in different orders, ${a.order.id} and ${b.order.id}.`);
@@ -175,7 +179,7 @@ function compare(search: Search, verdicts: FileVerdict[], options: FileExpectati
     return notProven('other-orders', 'The witnesses do not confirm that this is the only order of the topic. '
       + 'Add the directory, or the id of the order that you expect.');
   }
-  const orderers = [...new Set([...a.order.orderers, ...b.order.orderers])].map(keyName).join(', ');
+  const orderers = [...new Set([...a.order.orderers, ...b.order.orderers])].map(key => search.keyName(key)).join(', ');
   const doubt = isVouchedFor || own.some(verdict => verdict.asOf) ? ''
     : " The topic's owner could sign for other orders too. To rule those out, add an export of the directory.";
   return proven(a.orderPosition! < b.orderPosition!, `That order rests on ${orderers}.${doubt}`);

@@ -104,6 +104,7 @@ public sealed class OrderTests : DirectoryCluster
             "The message order 0:0 of \"bob@globex\" came before order 1:0 of \"listed\" in the topic \"acme/bids\". "
                 + "That order rests on \"a@acme\".",
             answer.Summary);
+        Assert.Equal(PrecedenceKind.After, Ask(file, "1:0", "bob order 0:0").Kind);
         Assert.Equal("not-found", Ask(file, "0:0", "2:0").Reason);
         Assert.Throws<ArgumentException>(() => Ask(file, "0:0", "closed"));
 

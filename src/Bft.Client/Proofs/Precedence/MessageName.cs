@@ -58,7 +58,7 @@ internal sealed partial class MessageName
 
         // Such a line may come from a reader with or without the order.
         bool isThere = isInOrder || (!_isOfOrder && isInStream);
-        return isThere && (_publisher == name
+        return isThere && (_publisher == name || _publisher == name?.Split('@')[0]
             || (_publisher.Length >= KeyDigitsMin && header.Publisher.ToString().StartsWith(_publisher, StringComparison.Ordinal)));
     }
 }

@@ -54,12 +54,21 @@ internal sealed class PairSearch(IReadOnlyList<MessageName> names, ClusterFile? 
             {
                 return Precedence.NotProven(
                     "ambiguous",
-                    $"Several messages are called {ProofWords.Name(name.Text)}. "
+                    $"Several messages are called {ProofWords.Name(name.Text)}, such as {Describe(found[0])} and {Describe(found[1])}. "
                         + "Name one as \"order BATCH:INDEX\" or as STREAM:SEQUENCE:INDEX.");
             }
         }
 
         return null;
+    }
+
+    public string Describe(ComparedMessage message)
+    {
+        (StreamId stream, Sequence sequence, int index) = message.Position;
+        string place = message.OrderPosition is { } position
+            ? $"order {position}"
+            : FormattableString.Invariant($"{stream.ToString()[..8]}:{sequence.Value}:{index}");
+        return $"{place} of {ProofWords.Name(message.Header.Publisher, cluster)}";
     }
 
     /// <summary>R2: every reader gets a stream in its sequence, and after the batch that it continues.</summary>

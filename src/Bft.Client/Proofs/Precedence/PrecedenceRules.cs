@@ -46,7 +46,7 @@ internal sealed class PrecedenceRules(PairSearch search, IReadOnlyList<ProofVerd
     {
         if (_one.Order is not { } order || _other.Order is not { } second)
         {
-            string unplaced = Describe(_one.Order is null ? _one : _other);
+            string unplaced = search.Describe(_one.Order is null ? _one : _other);
             return Precedence.NotProven("no-position", $"The messages are of different streams, and no position of {unplaced} is proven.");
         }
 
@@ -77,20 +77,11 @@ internal sealed class PrecedenceRules(PairSearch search, IReadOnlyList<ProofVerd
 
     private Precedence Proven(bool isBefore, string why)
     {
-        string first = Describe(isBefore ? _one : _other);
-        string second = Describe(isBefore ? _other : _one);
+        string first = search.Describe(isBefore ? _one : _other);
+        string second = search.Describe(isBefore ? _other : _one);
         return new Precedence(
             isBefore ? PrecedenceKind.Before : PrecedenceKind.After,
             $"The message {first} came before {second} in the topic {ProofWords.Name(Topic)}. {why}");
-    }
-
-    private string Describe(ComparedMessage message)
-    {
-        (StreamId stream, Sequence sequence, int index) = message.Position;
-        string place = message.OrderPosition is { } position
-            ? $"order {position}"
-            : FormattableString.Invariant($"{stream.ToString()[..8]}:{sequence.Value}:{index}");
-        return $"{place} of {NameOf(message.Header.Publisher)}";
     }
 
     private string NameOf(PublicKey key) => ProofWords.Name(key, cluster);
