@@ -130,7 +130,11 @@ public sealed class OrderedTopicTests : IAsyncLifetime
         await amqp.DeclareAsync("q");
         using RawMqtt mqtt = await _gateway.ConnectAsync("device");
         Assert.Equal(MqttPubAckReasonCode.Success, await mqtt.PublishAsync(_gateway.Packet("s", "event 3")));
-        Assert.Equal(HttpStatusCode.GatewayTimeout, await _gateway.PostAsync("topics/ships?ordered&timeout=1s", "event 4"));
+        using StringContent body = new("event 4");
+        using HttpResponseMessage unplaced = await _gateway.Http.PostAsync("topics/ships?ordered&timeout=1s", body, _limit);
+        Assert.Equal(HttpStatusCode.GatewayTimeout, unplaced.StatusCode);
+        JsonNode problem = JsonNode.Parse(await unplaced.Content.ReadAsStringAsync(_limit))!;
+        Assert.Equal(64, problem["certified"]!["stream"]!.GetValue<string>().Length);
 
         _cluster.StartOrderers();
         _placed = 5;

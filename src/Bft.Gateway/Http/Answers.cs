@@ -7,7 +7,9 @@ using Bft.Protocol.Bodies;
 namespace Bft.Gateway;
 
 /// <summary>The problem details of RFC 9457.</summary>
-internal sealed record ProblemAnswer(string Type, string Title, int Status, string Detail);
+internal sealed record ProblemAnswer(
+    string Type, string Title, int Status, string Detail,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] PublishedAnswer? Certified = null);
 
 internal sealed record PublishedAnswer(
     string Topic, string Stream, ulong Sequence, int Position,

@@ -53,7 +53,7 @@ internal sealed class HttpApi(
             writer.OnFailed(error);
             monitoring.OnRefused(AddressOf(http), detail);
             http.Response.StatusCode = status;
-            ProblemAnswer answer = new("about:blank", ReasonPhrases.GetReasonPhrase(status), status, detail);
+            ProblemAnswer answer = new("about:blank", ReasonPhrases.GetReasonPhrase(status), status, detail, (error as Problem)?.Certified);
             await http.AnswerAsync(answer, AnswerJson.Default.ProblemAnswer, "application/problem+json");
         }
     }
@@ -165,10 +165,11 @@ internal sealed class HttpApi(
         }
 
         PublishedMessage published = await writer.PublishAsync(new(topic, message), wantsReceipt, cancellationToken);
-        OrderedBatch? placed = wantsPosition ? await WaitForPositionAsync(published.Batch, cancellationToken) : null;
         MessagePosition at = published.MessagePosition;
+        PublishedAnswer answer = new(topic.Name, at.Stream.ToString(), at.Sequence.Value, at.Index, OrderPosition: null, Receipt: null);
+        OrderedBatch? placed = wantsPosition ? await WaitForPositionAsync(published.Batch, answer, cancellationToken) : null;
         byte[]? receipt = wantsReceipt ? (placed?.ToReceipt(at.Index) ?? published.ToReceipt()).Encode() : null;
-        PublishedAnswer answer = new(topic.Name, at.Stream.ToString(), at.Sequence.Value, at.Index, placed?.PositionOf(at.Index).ToString(), receipt);
+        answer = answer with { OrderPosition = placed?.PositionOf(at.Index).ToString(), Receipt = receipt };
         await http.AnswerAsync(answer, AnswerJson.Default.PublishedAnswer);
     }
 
@@ -179,7 +180,7 @@ internal sealed class HttpApi(
         return positions.WhyNot(topic);
     }
 
-    private async Task<OrderedBatch> WaitForPositionAsync(CertifiedBatch batch, CancellationToken cancellationToken)
+    private async Task<OrderedBatch> WaitForPositionAsync(CertifiedBatch batch, PublishedAnswer certified, CancellationToken cancellationToken)
     {
         try
         {
@@ -187,7 +188,10 @@ internal sealed class HttpApi(
         }
         catch (OperationCanceledException)
         {
-            throw new Problem(504, "The message is certified, but has no position yet. It gets one when the order goes on, so do not repeat it.");
+            throw new Problem(504, "The message is certified, but has no position yet. It gets one when the order goes on, so do not repeat it.")
+            {
+                Certified = certified,
+            };
         }
     }
 
