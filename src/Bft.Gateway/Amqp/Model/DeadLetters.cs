@@ -86,9 +86,8 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
 
     private void Keep(QueuedMessage message, DeathCause cause)
     {
-        QueuedMessage letter = new(message.Stream, message.Sequence, message.Index)
+        QueuedMessage letter = new(message)
         {
-            OrderBatch = message.OrderBatch,
             Magnitude = message.Magnitude,
             IsDeleted = message.IsDeleted,
             Deaths = message.Deaths,
@@ -124,9 +123,8 @@ internal sealed class DeadLetters(VirtualHost host, MessageQueue queue)
         foreach (MessageQueue target in route.Targets)
         {
             // After a crash, the same dead letter may have been delivered already.
-            QueuedMessage copy = new(letter.Stream, letter.Sequence, letter.Index)
+            QueuedMessage copy = new(letter)
             {
-                OrderBatch = letter.OrderBatch,
                 Deaths = route.Deaths,
                 IsRedelivered = host.MayRepeat(letter),
             };

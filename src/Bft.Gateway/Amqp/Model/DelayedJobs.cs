@@ -38,9 +38,8 @@ internal sealed class DelayedJobs(VirtualHost host, MessageQueue queue)
         Due.Clear(includesTaken: true);
     }
 
-    private static QueuedMessage CopyOf(QueuedMessage job) => new(job.Stream, job.Sequence, job.Index)
+    private static QueuedMessage CopyOf(QueuedMessage job) => new(job)
     {
-        OrderBatch = job.OrderBatch,
         Magnitude = job.Magnitude,
         IsRedelivered = job.IsRedelivered,
     };

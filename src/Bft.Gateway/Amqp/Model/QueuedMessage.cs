@@ -20,6 +20,10 @@ internal enum MessageState : byte
 /// <summary>A queue's reference to a certified message, whose content may be only at the witnesses.</summary>
 internal sealed class QueuedMessage(KnownStream stream, ulong sequence, int index)
 {
+    /// <summary>Makes another reference to the same certified message.</summary>
+    public QueuedMessage(QueuedMessage original)
+        : this(original.Stream, original.Sequence, original.Index) => OrderBatch = original.OrderBatch;
+
     public KnownStream Stream => stream;
 
     public ulong Sequence => sequence;

@@ -129,9 +129,8 @@ internal sealed class VirtualHost
 #endif
         foreach (MessageQueue queue in _targets)
         {
-            QueuedMessage message = new(origin.Stream, origin.Sequence, origin.Index)
+            QueuedMessage message = new(origin)
             {
-                OrderBatch = origin.OrderBatch,
                 ExpiresAt = origin.ExpiresAt,
                 IsRedelivered = origin.IsRedelivered || MayRepeat(origin),
             };
