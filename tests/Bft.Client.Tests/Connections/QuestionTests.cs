@@ -1,6 +1,7 @@
 using Bft.Client.Tests.Support;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
+using Bft.Wire.Dialing;
 
 namespace Bft.Client.Tests.Connections;
 
@@ -26,5 +27,22 @@ public sealed class QuestionTests(SharedCluster shared)
         Assert.NotEqual(0, BytesBesideBatches());
 
         long BytesBesideBatches() => reader.Committees.Current.Connections.Sum(connection => connection.Publishing.Traffic.Total);
+    }
+
+    /// <summary>A caller gives up the other questions once it has enough answers, and a change of committee may end them just then.</summary>
+    [Fact]
+    public async Task A_session_that_ends_after_its_caller_has_given_up_is_a_cancellation()
+    {
+        await using BftClient client = shared.Cluster.Connect();
+        using CancellationTokenSource caller = new();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(
+            () => Question.AskAsync(client.Committees.Current.Connections[0], EndAsync, caller.Token));
+
+        async Task<string?> EndAsync(Route route, CancellationToken cancellationToken)
+        {
+            await caller.CancelAsync();
+            throw new SessionEndedException("The witness has left the committee.");
+        }
     }
 }
