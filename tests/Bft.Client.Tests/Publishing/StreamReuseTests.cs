@@ -127,8 +127,8 @@ public sealed class StreamReuseTests(SharedCluster shared, ITestOutputHelper out
     {
         await using BftClient client = BftClient.Connect(
             new BftClientOptions { Cluster = shared.Cluster.File, Identity = new RefusingReleases(shared.Cluster.Publisher) });
-        await using Publisher publisher =
-            await client.OpenPublisherAsync(_topic, new() { DisposeTimeout = TimeSpan.FromMilliseconds(number / 1000) });
+        PublisherOptions options = new() { DisposeTimeout = TimeSpan.FromMilliseconds(number / 1000), AllowLossOnDispose = true };
+        await using Publisher publisher = await client.OpenPublisherAsync(_topic, options);
         PublishedMessage published = await publisher.PublishAsync(BitConverter.GetBytes(number), Clients.Deadline);
         await publisher.SendAsync(new Message(BitConverter.GetBytes(-number)), Clients.Deadline);
         return published.MessagePosition;
