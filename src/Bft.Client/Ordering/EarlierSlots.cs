@@ -14,8 +14,12 @@ namespace Bft.Client;
 /// <param name="end">The topic's head, or an empty cursor if the order has begun.</param>
 internal sealed class EarlierSlots(Orderer orderer, Cursor end)
 {
+    /// <summary>The first silence may be an outage, and the feed needs time to connect again after it.</summary>
+    private const int SilencesMax = 3;
+
     private readonly HashSet<StreamId> _unread = [.. end.Positions.Keys.Where(stream => !end.PositionOf(stream).Next.IsFirst)];
     private readonly OrderedDictionary<StreamId, Collected> _streams = []; // a link's target comes first; bound: the topic's streams
+    private int _silences;
 
     public bool IsCollecting => _unread.Count > 0;
 
@@ -32,7 +36,8 @@ internal sealed class EarlierSlots(Orderer orderer, Cursor end)
         }
     }
 
-    /// <summary>Call this after each item of the feed. A silent feed ends the collection, so that no stream can hold the order up.</summary>
+    /// <summary>Takes each item of the feed, or null for a silence after which the witnesses have answered.</summary>
+    /// <remarks>A lasting silence ends the collection, so that no stream can hold the order up.</remarks>
     public void OnRead(FeedItem? item, long nowMs)
     {
         if (!IsCollecting)
@@ -40,7 +45,13 @@ internal sealed class EarlierSlots(Orderer orderer, Cursor end)
             return;
         }
 
-        _unread.ExceptWith(item?.StreamsPassing(end) ?? [.. _unread]);
+        _silences = item is null ? _silences + 1 : 0;
+        _unread.ExceptWith(item?.StreamsPassing(end) ?? []);
+        if (_silences == SilencesMax)
+        {
+            _unread.Clear();
+        }
+
         if (!IsCollecting)
         {
             foreach (Collected collected in _streams.Values)

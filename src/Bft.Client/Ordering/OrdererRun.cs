@@ -12,7 +12,7 @@ internal sealed class OrdererRun
     private const long ReadMs = 60_000;
     private const long ReportMs = 60_000;
     private const long StalledMs = 10_000;
-    private const long CollectMs = 5000;
+    private const long CollectMs = 15_000;
 
     /// <summary>An orderer needs no bodies, so it asks for a subject that nobody uses (R8).</summary>
     private static readonly SubscriptionOptions WithoutBodies = new() { Subjects = ["$bft/none"], QueueBytesMax = 4 * 1024 * 1024 };
@@ -252,6 +252,11 @@ internal sealed class OrdererRun
             {
                 FeedItem? item = await feed.NextAsync(slots.IsCollecting ? CollectMs : ReadMs).ConfigureAwait(false);
                 item?.Release();
+                if (item is null && slots.IsCollecting)
+                {
+                    // This waits out an outage, which must not count as a stream that the witnesses cannot serve.
+                    await host.GetHeadAsync(Topic).ConfigureAwait(false);
+                }
 
                 // O2: deleted slots get their positions too, but a gap names its stream only by the id.
                 if (item?.Gap is { IsLost: false } gap && !headers.ContainsKey(gap.Stream))
