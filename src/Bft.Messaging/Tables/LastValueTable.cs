@@ -39,7 +39,7 @@ public sealed class LastValueTable : IAsyncDisposable
     private ulong? _purgedUpTo;
     private bool _isFull;
     private bool _isOrdered;
-    private bool _hasOrderEnded;
+    private bool _hasHadOrder;
 
     private LastValueTable(long bytesPerPublisherMax, OrganisationShares shares, TimeProvider time)
     {
@@ -150,8 +150,8 @@ public sealed class LastValueTable : IAsyncDisposable
             Task changed;
             lock (_gate)
             {
-                Advance();
-                news = seen is { } last ? [.. purged, .. NewerThan(last)] : [.. Entries];
+                long nowMs = Advance();
+                news = seen is { } last ? [.. purged, .. NewerThan(last, nowMs)] : [.. Entries];
                 purged.Clear();
                 _watchers.Add(purged);
                 (seen, changed) = (_version, _changed.Next);
@@ -259,41 +259,27 @@ public sealed class LastValueTable : IAsyncDisposable
     private (OrderPosition, (long, long, Incarnation, PublicKey, Sequence, int)) RankOf(Written<Entry> entry, long nowMs) =>
         (_isOrdered ? entry.Value.Place : default, entry.Write.RankAt(nowMs));
 
-    /// <summary>In an ordered topic, a deletion also ends the earlier values of other publishers. They do not return when the order ends.</summary>
-    private bool IsPresent(Written<Entry> entry, long nowMs)
-    {
-        if (entry.Value.Message.Envelope.IsDelete)
-        {
-            return false;
-        }
+    private bool IsPresent(Written<Entry> entry, long nowMs) => !entry.Value.Message.Envelope.IsDelete
+        && !(_hasHadOrder && NewerRivalsOf(entry, nowMs).Any(other => other.Value.DeletesForAll));
 
-        if (!_isOrdered && !_hasOrderEnded)
-        {
-            return true;
-        }
-
-        return !RivalsOf(entry).Any(other => other.Value.Message.Envelope.IsDelete
-            && (_isOrdered ? other.Value.Place > entry.Value.Place : other.Write.RankAt(nowMs).CompareTo(entry.Write.RankAt(nowMs)) > 0));
-    }
-
-    /// <summary>Returns each publisher's last write of an entry's key.</summary>
-    private IEnumerable<Written<Entry>> RivalsOf(Written<Entry> entry)
+    /// <summary>Returns the other publishers' last writes of an entry's key that outrank it.</summary>
+    private IEnumerable<Written<Entry>> NewerRivalsOf(Written<Entry> entry, long nowMs)
     {
         string key = Convert.ToBase64String(entry.Value.Message.Key.Span);
-        return _writers.Values.Select(writer => writer.Entries[key]).OfType<Written<Entry>>();
+        return _writers.Values.Select(writer => writer.Entries[key]).OfType<Written<Entry>>()
+            .Where(other => RankOf(other, nowMs).CompareTo(RankOf(entry, nowMs)) > 0);
     }
 
-    private IEnumerable<ReceivedMessage> NewerThan(long version)
+    private IEnumerable<ReceivedMessage> NewerThan(long version, long nowMs)
     {
         IEnumerable<Written<Entry>> newer = _version - version < _byVersion.Count
             ? Enumerable.Range(1, (int)(_version - version)).Select(step => _byVersion.GetValueOrDefault(version + step)).OfType<Written<Entry>>()
             : _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value);
-        return newer.Where(IsChange).Select(entry => entry.Value.Message);
+        return newer.Where(entry => IsChange(entry, nowMs)).Select(entry => entry.Value.Message);
     }
 
     /// <summary>A watcher applies changes as they come, so it must not get a round's copy of a value that was replaced.</summary>
-    private bool IsChange(Written<Entry> entry) =>
-        !_isOrdered || entry.Value.Message.Envelope.CopyOf is null || !RivalsOf(entry).Any(other => other.Value.Place > entry.Value.Place);
+    private bool IsChange(Written<Entry> entry, long nowMs) => entry.Value.Message.Envelope.CopyOf is null || !NewerRivalsOf(entry, nowMs).Any();
 
     private async Task RunAsync(MessageBus bus, Topic topic, SubjectFilter? filter, Cursor head)
     {
@@ -355,9 +341,8 @@ public sealed class LastValueTable : IAsyncDisposable
         lock (_gate)
         {
             ClusterFile cluster = bus.Client.Cluster;
-            bool hasOrder = cluster.OrderOf(batch.Header.Topic) is not null;
-            _isOrdered = batch.OrderPosition is not null || (_isOrdered && hasOrder);
-            _hasOrderEnded = !hasOrder && !cluster.Directory.OrderHistory.Of(batch.Header.Topic.Name).IsEmpty;
+            _isOrdered = batch.OrderPosition is not null || (_isOrdered && cluster.OrderOf(batch.Header.Topic) is not null);
+            _hasHadOrder |= _isOrdered || !cluster.Directory.OrderHistory.Of(batch.Header.Topic.Name).IsEmpty;
             if (StreamLink.Of(batch) is { } link)
             {
                 _links.Add(link);
@@ -524,6 +509,9 @@ public sealed class LastValueTable : IAsyncDisposable
         public ReceivedMessage Message => message;
 
         public OrderPosition Place => place;
+
+        /// <summary>Whether it also removes the earlier values of other publishers, if the topic has had an order.</summary>
+        public bool DeletesForAll => message.Envelope.IsDelete && (place != default || message.Envelope.IsForAll);
 
         /// <summary>The table's version when this message last became its key's value.</summary>
         public long Version { get; set; }
