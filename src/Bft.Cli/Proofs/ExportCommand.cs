@@ -89,9 +89,9 @@ internal static class ExportCommand
             Session.Warn($"warning: the export does not prove the topic's order. {whyNoOrder}");
         }
 
-        if (run.StalledAt is { } position)
+        if (run.EndsAtStall)
         {
-            Session.Warn($"warning: the order is stalled, so the export ends before the position {position}, and lacks the messages that wait.");
+            Session.Warn("warning: the order is stalled, so the export ends at its last position, and lacks the messages that wait.");
         }
 
         if (run.WhyNoHeads is { } why)
@@ -100,7 +100,8 @@ internal static class ExportCommand
         }
 
         string done = $"Exported {Counted.Messages(run.Messages)} in {Counted.Batches(run.Batches)} ({Amounts.Size(run.Bytes)})";
-        done = run.Unconfirmed.Count == 0 ? $"{done}." : $"{done}, which may not be all.";
+        bool isComplete = run.Unconfirmed.Count == 0 && !run.EndsAtStall;
+        done = isComplete ? $"{done}." : $"{done}, which may not be all.";
         Action<TerminalText> say = isPiped ? session.Note : session.Say;
         say(ExportSummary.FirstLineOf(run.Verdict!));
         if (isPiped)
@@ -119,7 +120,7 @@ internal static class ExportCommand
             Batches: run.Batches,
             Bytes: run.Bytes,
             Ordered: run.IsOrdered,
-            Complete: run.Unconfirmed.Count == 0,
+            Complete: isComplete,
             Verdict: ExportSummary.NameOf(verdict.Kind),
             Reasons: verdict.Reasons.Select(reason => reason.Code),
             CompletenessProven: verdict.Kind == VerdictKind.Whole));

@@ -52,6 +52,11 @@ public sealed class Subscription : ISubscription
 
     internal bool DemandsOrder => _reader.DemandsOrder;
 
+    /// <summary>Whether a loop ends when the order is stalled, in place of waiting.</summary>
+    internal bool EndsAtStall { get; set; }
+
+    internal bool HasEndedAtStall { get; private set; }
+
     /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>
     public async IAsyncEnumerator<Delivery> GetAsyncEnumerator(CancellationToken cancellationToken = default)
@@ -146,6 +151,11 @@ public sealed class Subscription : ISubscription
             }
 
             next.Report(_notify, _options);
+            if (EndsAtStall && next.Stall is not null)
+            {
+                HasEndedAtStall = true;
+                break;
+            }
         }
 
         return false;

@@ -34,8 +34,8 @@ public sealed class TopicExport(BftClient client)
     /// <summary>Sentences that say why an export of a whole topic could not follow the topic's order, or null.</summary>
     public string? WhyNoOrder { get; private set; }
 
-    /// <summary>The position at which the export ends, because the order is stalled there.</summary>
-    internal long? StalledAt { get; private set; }
+    /// <summary>Whether the export has ended at the last position of a stalled order.</summary>
+    internal bool EndsAtStall { get; private set; }
 
     /// <summary>The number of messages that are written.</summary>
     public long Messages { get; private set; }
@@ -79,13 +79,6 @@ public sealed class TopicExport(BftClient client)
         bool isOrderImplied = withHeads && start is { Ordered: false, IgnoreOrder: false, KnownEnd: null }
             && await HasWorkingOrderAsync(name, cancellationToken).ConfigureAwait(false);
         IsOrdered = isOrderImplied || start.DemandsOrder;
-        if (start.DemandsOrder && !IncludesHeads)
-        {
-            OrderStatus status = await _client.UntilAnsweredAsync(token => _client.Orders.GetStatusAsync(topic, token), cancellationToken)
-                .ConfigureAwait(false);
-            StalledAt = status.WhyStalled is null ? null : status.OrderedBatches;
-        }
-
         ExportWriter writer = new(output, _client.Cluster.Committee.Cluster, name);
         Host host = new(this, name, writer, output, cancellationToken);
         ExportRun run = new(host, writer, name) { IsOrderImplied = isOrderImplied };
@@ -186,11 +179,7 @@ public sealed class TopicExport(BftClient client)
                 export._total += end.Positions.Sum(
                     at => Math.Max(0, (long)at.Value.Next.Value - (long)subscription.Start.PositionOf(at.Key).Next.Value));
                 export.Unconfirmed = subscription.UnconfirmedTips;
-                if ((options.StartAtPosition?.Batch ?? 0) >= export.StalledAt)
-                {
-                    return new Cursor(topic);
-                }
-
+                subscription.EndsAtStall = !export.IncludesHeads;
                 await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
                 {
                     export._isWriting = true;
@@ -214,13 +203,10 @@ public sealed class TopicExport(BftClient client)
                     }
 
                     export._isWriting = false;
-                    if (batch.OrderPosition?.Batch + 1 >= export.StalledAt)
-                    {
-                        return new Cursor(topic);
-                    }
                 }
 
-                return end;
+                export.EndsAtStall = subscription.HasEndedAtStall;
+                return subscription.HasEndedAtStall ? new Cursor(topic) : end;
             }
         }
     }
