@@ -64,16 +64,21 @@ public sealed class ClientOrders
         }
     }
 
+    /// <summary>Tells whether a cursor has a position in an order that its topic has no longer.</summary>
+    internal bool IsOfEndedOrder(Cursor cursor)
+    {
+        ClusterFile cluster = _client.Cluster;
+        return cluster.Directory.OrderHistory.Of(cursor.Topic.Name)
+            .Any(order => order != cluster.OrderOf(cursor.Topic) && cursor.PositionOf(new StreamId(order)) != default);
+    }
+
     /// <summary>Turns a cursor's position in the order into positions in the streams. Batches without a position count as read.</summary>
     /// <returns>Those positions, and the positions up to the last ones ahead of the cursor whose cuts are missing.</returns>
     internal async Task<(Cursor Streams, SlotsSkipped? Missing)> ToStreamsAsync(Cursor cursor, CancellationToken cancellationToken)
     {
-        ClusterFile cluster = _client.Cluster;
-        if (cluster.OrderOf(cursor.Topic) is not { } id || !cursor.Positions.TryGetValue(new StreamId(id), out CursorPosition at))
+        if (_client.Cluster.OrderOf(cursor.Topic) is not { } id || !cursor.Positions.TryGetValue(new StreamId(id), out CursorPosition at))
         {
-            return cluster.Directory.OrderHistory.Of(cursor.Topic.Name).Any(ended => cursor.PositionOf(new StreamId(ended)) != default)
-                ? throw new OrderException(cursor.Topic, "the cursor has a position in an order that has ended. Reset the cursor, or delete it.")
-                : (cursor, null);
+            return IsOfEndedOrder(cursor) ? throw OrderException.OfEndedOrder(cursor.Topic) : (cursor, null);
         }
 
         Cursor streams = await _client.GetHeadAsync(cursor.Topic, cancellationToken).ConfigureAwait(false);

@@ -15,6 +15,9 @@ public sealed class OrderException : SubscriptionException
     /// <summary>Whether the orderers have signed two different orders, so that too many of them are faulty.</summary>
     public bool IsFork { get; private init; }
 
+    internal static OrderException OfEndedOrder(Topic topic) =>
+        new(topic, "the cursor has a position in an order that has ended. Reset the cursor, or delete it.");
+
     internal static OrderException OfFork(Topic topic, long height) => new(
         topic,
         $"its orderers have signed two different orders at the cut {height}, so more of them are faulty than the order tolerates. "

@@ -45,7 +45,7 @@ internal sealed class SourceOpener(BftClient client, Topic topic, SubscriptionOp
                 topic, $"the cursor '{options.CursorName}' has a position in the order, so it cannot read without that. Choose another name.");
         }
 
-        OrderGenesis? demanded = DemandsOrder ? await OrderHost.AwaitAsync(client, topic, cancellationToken).ConfigureAwait(false) : null;
+        OrderGenesis? demanded = DemandsOrder ? await AwaitOrderAsync(cancellationToken).ConfigureAwait(false) : null;
         if (cursor is { Store.IsNew: true })
         {
             await client.Cursors.AcceptEarlierGapsAsync(cursor.Store, topic, options, cancellationToken).ConfigureAwait(false);
@@ -92,6 +92,18 @@ internal sealed class SourceOpener(BftClient client, Topic topic, SubscriptionOp
         WitnessSource source = new(client.Committees.Current, client.Committees, plan, cursor?.Store, client.NotifierFor(topic));
         source.Run();
         return source;
+    }
+
+    private async Task<OrderGenesis> AwaitOrderAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await OrderHost.AwaitAsync(client, topic, cancellationToken).ConfigureAwait(false);
+        }
+        catch (OrderException) when (Saved is { } saved && client.Orders.IsOfEndedOrder(saved.Cursor))
+        {
+            throw OrderException.OfEndedOrder(topic);
+        }
     }
 
     private OrderGenesis? ChooseOrder()

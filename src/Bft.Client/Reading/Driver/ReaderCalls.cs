@@ -82,7 +82,10 @@ internal sealed class ReaderCalls
         }
 
         link.OnClosed(NowMs);
-        OnEnded(witness, channel, reason);
+
+        // The end of an order takes the right to read its records. The order's reader goes on without them, or says why it cannot.
+        bool isExpected = isRefusal && _setup.Topic.Name.StartsWith(BuiltInTopics.Order, StringComparison.Ordinal);
+        OnEnded(witness, channel, isExpected ? null : reason);
         if (isRefusal)
         {
             OnNotAdmitted(witness, reason);
@@ -169,11 +172,7 @@ internal sealed class ReaderCalls
     private void OnEnd(SubscriptionLink link, WitnessIndex witness, EndFrame end)
     {
         string text = PlainText.Escape(end.Text);
-
-        // The end of an order takes the right to read its records. The order's reader goes on without them, or says why it cannot.
-        bool isExpected = end.Reason == EndReason.Purged
-            || (end.Reason == EndReason.NotAllowed && _setup.Topic.Name.StartsWith(BuiltInTopics.Order, StringComparison.Ordinal));
-        Close(link, isExpected ? null : $"The witness ended the subscription ({end.Reason}): {text}");
+        Close(link, end.Reason == EndReason.Purged ? null : $"The witness ended the subscription ({end.Reason}): {text}");
         if (end.Reason == EndReason.NotAllowed)
         {
             OnNotAdmitted(witness, text);
