@@ -75,23 +75,31 @@ internal sealed class HostedProjection(IServiceProvider services, Topic topic, P
             StartAtPosition = stored is null ? default(OrderPosition) : Parse(stored, prefix),
             AllowGaps = options.AllowGaps,
             IncludeExpired = true,
+
+            // Otherwise the deletion of an abandoned upload's parts would look like a gap.
+            OnBatchPassed = passed => StepAsync(null, new OrderPosition(passed.OrderPosition!.Value.Batch + 1)),
         };
         int restores = bus.Client.Cluster.Committee.Restores.Count;
         try
         {
             await foreach (ReceivedMessage message in bus.ReadAsync(topic.Name, reading, cancellationToken).ConfigureAwait(false))
             {
-                PositionChange position = new(_position, $"{prefix}{After(message)}");
-                _isApplying = true;
-                await CallAsync(projection => projection.ApplyAsync(message, position, cancellationToken)).ConfigureAwait(false);
-                _isApplying = false;
-                _position = position.To;
-                _failure = null;
+                await StepAsync(message, After(message)).ConfigureAwait(false);
             }
         }
         catch (Exception error) when (error is IOException || (error is OrderException && bus.Client.Cluster.Committee.Restores.Count > restores))
         {
             throw new FailedTryException(error);
+        }
+
+        async Task StepAsync(ReceivedMessage? message, OrderPosition next)
+        {
+            PositionChange position = new(_position, $"{prefix}{next}");
+            _isApplying = true;
+            await CallAsync(projection => projection.ApplyAsync(message, position, cancellationToken)).ConfigureAwait(false);
+            _isApplying = false;
+            _position = position.To;
+            _failure = null;
         }
     }
 

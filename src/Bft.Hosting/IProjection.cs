@@ -12,10 +12,11 @@ public interface IProjection
 
     /// <summary>Applies the next message and stores its position, in one transaction.</summary>
     /// <remarks>If it throws, the position is loaded again after a pause, and reading goes on from there.</remarks>
-    /// <param name="message">The message. One with an <see cref="ReceivedMessage.Error"/> has its place in the order too.</param>
+    /// <param name="message">The message. One with an <see cref="ReceivedMessage.Error"/> has its place in the order too.
+    /// It is null if the position only passes something that is no message, such as a part of a large one.</param>
     /// <param name="position">The position before and after it.</param>
     /// <param name="cancellationToken">Is cancelled when the host stops.</param>
-    Task ApplyAsync(ReceivedMessage message, PositionChange position, CancellationToken cancellationToken);
+    Task ApplyAsync(ReceivedMessage? message, PositionChange position, CancellationToken cancellationToken);
 }
 
 /// <summary>One step of a projection. A position is a short text that names the order and its next message.</summary>

@@ -88,11 +88,11 @@ public sealed class OrderedTopicTests : ClusterTest
         Assert.Equal("new new own", await ValuesAsync());
 
         await PlaceAsync(() => Carol.DeleteAsync(Berths, "x", Limit), Berths);
-        await PlaceAsync(() => Bob.PutAsync(Berths, "z", Text("later"), Limit), Berths);
-        Assert.Equal("- new later", await ValuesAsync());
+        await PlaceAsync(() => Alice.PutAsync(Berths, "y", Text("later"), Limit), Berths);
+        Assert.Equal("- later own", await ValuesAsync());
 
         await admin.Directory.ChangeAsync(edit => edit.EndOrder(Berths), Limit);
-        Assert.Equal("- new later", await ValuesAsync());
+        Assert.Equal("- later own", await ValuesAsync());
 
         async Task<string> ValuesAsync()
         {
@@ -136,6 +136,8 @@ public sealed class OrderedTopicTests : ClusterTest
         OrderException error = await Assert.ThrowsAsync<OrderException>(
             () => client.GetStreamsAsync(new(Ships), client.Cursors.Read(new(Ships), "books"), Limit));
         Assert.Contains("an order that has ended", error.Message, StringComparison.Ordinal);
+        OrderException reading = await Assert.ThrowsAsync<OrderException>(() => client.SubscribeAsync(Ships, new() { CursorName = "books" }, Limit));
+        Assert.Equal(error.Message, reading.Message);
 
         await client.Cursors.ResetAsync(new(Ships), new() { CursorName = "books" }, Limit);
         Assert.Equal(1, (await client.GetStreamsAsync(new(Ships), client.Cursors.Read(new(Ships), "books"), Limit)).Single().Messages);
@@ -198,6 +200,8 @@ public sealed class OrderedTopicTests : ClusterTest
             await Task.Delay(20, Limit);
         }
 
+        // It passes parts too, or their deletion would stop it if the upload were abandoned.
+        await RunUntilAsync(() => !_store.Position!.EndsWith("/2:0", StringComparison.Ordinal));
         await PlaceAsync(() => Bob.PublishAsync(Ships, Text("three"), null, Limit));
         await RunUntilAsync(3);
         await content.Writer.CompleteAsync();
@@ -259,11 +263,13 @@ public sealed class OrderedTopicTests : ClusterTest
         }
     }
 
-    private async Task RunUntilAsync(int applied)
+    private Task RunUntilAsync(int applied) => RunUntilAsync(() => _store.Applied.Count >= applied);
+
+    private async Task RunUntilAsync(Func<bool> isMet)
     {
         using IHost host = Build();
         await host.StartAsync(Limit);
-        await UntilAsync(() => _store.Applied.Count >= applied);
+        await UntilAsync(isMet);
         await host.StopAsync(Limit);
     }
 
@@ -289,11 +295,16 @@ public sealed class OrderedTopicTests : ClusterTest
     {
         public Task<string?> LoadPositionAsync(CancellationToken cancellationToken) => Task.FromResult(store.Position);
 
-        public Task ApplyAsync(ReceivedMessage message, PositionChange position, CancellationToken cancellationToken)
+        public Task ApplyAsync(ReceivedMessage? message, PositionChange position, CancellationToken cancellationToken)
         {
-            string text = message.Error?.Description ?? (message.IsLarge ? $"{message.Length} bytes" : message.GetText());
             bool isNext = position.From == store.Position;
             store.Position = position.To;
+            if (message is null)
+            {
+                return Task.CompletedTask;
+            }
+
+            string text = message.Error?.Description ?? (message.IsLarge ? $"{message.Length} bytes" : message.GetText());
             store.Applied.Enqueue(isNext ? text : $"{text} from {position.From}");
             return text == store.FailsAfter ? throw new TimeoutException("The database has not answered.") : Task.CompletedTask;
         }

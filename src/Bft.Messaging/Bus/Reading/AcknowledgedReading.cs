@@ -70,7 +70,13 @@ internal static class AcknowledgedReading
             if (message is null)
             {
                 // Skipped messages are committed once for each batch, so that a long backlog does not cost a flush each.
-                await AckAsync(pending, null, commits: delivery.Position == delivery.Batch.LastPosition).ConfigureAwait(false);
+                bool endsBatch = delivery.Position == delivery.Batch.LastPosition;
+                await AckAsync(pending, null, commits: endsBatch).ConfigureAwait(false);
+                if (endsBatch && options.OnBatchPassed is { } onPassed)
+                {
+                    await onPassed(delivery.Batch).ConfigureAwait(false);
+                }
+
                 continue;
             }
 

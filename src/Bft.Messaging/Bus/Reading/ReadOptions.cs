@@ -59,4 +59,7 @@ public sealed record ReadOptions
 
     /// <inheritdoc cref="SubscriptionOptions.OnSkipped"/>
     public Action<SlotsSkipped>? OnSkipped { get; init; }
+
+    /// <summary>Is called by the reading loop for a batch whose last message is not delivered, such as a part of a large one.</summary>
+    internal Func<DeliveredBatch, Task>? OnBatchPassed { get; init; }
 }
