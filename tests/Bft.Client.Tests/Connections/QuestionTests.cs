@@ -1,7 +1,6 @@
 using Bft.Client.Tests.Support;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
-using Bft.Wire.Dialing;
 
 namespace Bft.Client.Tests.Connections;
 
