@@ -175,7 +175,9 @@ internal sealed class RawCall<TRequest, TReply>(AsyncDuplexStreamingCall<TReques
     public async Task<TFrame> NextAsync<TFrame>()
         where TFrame : class, IFrame
     {
-        while (await call.ResponseStream.MoveNext(CancellationToken.None).WaitAsync(ProcessCluster.Patience))
+        // Heartbeats must not keep a test waiting for ever.
+        CancellationToken deadline = ProcessCluster.Deadline;
+        while (await call.ResponseStream.MoveNext(CancellationToken.None).WaitAsync(deadline))
         {
             switch (call.ResponseStream.Current)
             {

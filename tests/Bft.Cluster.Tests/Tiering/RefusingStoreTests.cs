@@ -158,6 +158,12 @@ public sealed class RefusingStoreTests
     {
         await using MockStore store = await MockStore.StartedAsync();
         await using ProcessCluster cluster = await ProcessCluster.MadeAsync();
+
+        // D11: with organisations, a witness that starts without its peers serves nothing.
+        string[] lines = await File.ReadAllLinesAsync(cluster.ClusterPath);
+        int section = Array.IndexOf(lines, "organisations:");
+        await File.WriteAllLinesAsync(cluster.ClusterPath, [.. lines[..section], .. lines[(section + 2)..]]);
+        cluster.Read();
         Blobs blobs = await EvictAsync(cluster, store);
         await cluster.KillAsync();
         string oldest = Segments(store).First();
