@@ -73,7 +73,8 @@ public sealed class LastValueTable : IAsyncDisposable
             lock (_gate)
             {
                 long nowMs = Advance();
-                return [.. _byVersion.Values.Where(entry => IsPresent(entry, nowMs)).OrderBy(entry => RankOf(entry, nowMs)).Select(entry => entry.Value.Message)];
+                return [.. _byVersion.Values.Where(entry => IsPresent(entry, nowMs))
+                    .OrderBy(entry => RankOf(entry, nowMs)).Select(entry => entry.Value.Message)];
             }
         }
     }
