@@ -12,7 +12,6 @@ internal sealed class PublishRoute(Publisher publisher, Message template, SendOp
     private MessageBus? _bus;
     private BoundedChannel? _channel;
     private Func<Message, Message>? _encode;
-    private bool _deletesForAll;
     private (long TimeMs, Message Message) _stamped;
 
     private bool NeedsTime => options.DeliverAfter is not null || options.TimeToLive is not null;
@@ -27,7 +26,6 @@ internal sealed class PublishRoute(Publisher publisher, Message template, SendOp
             _channel = _bus.CreateChannel(publisher, group, session.Get(PatternOptions.Capacity) ?? 1);
         }
 
-        _deletesForAll = session.Get(PatternOptions.Delete) && await IsOrderedAsync(connection.Client, session.Interrupted);
         if (options.EncryptTo is not null)
         {
             await BusConnection.CertifyAsync(session, connection, session.Get(PublishOptions.Timeout), async token =>
@@ -47,20 +45,6 @@ internal sealed class PublishRoute(Publisher publisher, Message template, SendOp
         await (_bus?.DisposeAsync() ?? default);
     }
 
-    private async Task<bool> IsOrderedAsync(BftClient client, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await client.Directory.CheckAsync(cluster => cluster.OrderOf(publisher.Topic) is not null, cancellationToken);
-        }
-        catch (BftException error) when (error is TooFewAnswersException or EndNotReachedException)
-        {
-            // The saved directory must do. The publisher waits for the witnesses itself, and keeps the message in its journal.
-        }
-
-        return client.Cluster.OrderOf(publisher.Topic) is not null;
-    }
-
     private ValueTask<PublishTicket> WriteAsync(in Message message, CancellationToken cancellationToken) =>
         _channel?.WriteAsync(message, cancellationToken) ?? publisher.SendAsync(message, cancellationToken);
 
@@ -71,13 +55,7 @@ internal sealed class PublishRoute(Publisher publisher, Message template, SendOp
         DateTimeOffset now = clock.GetUtcNow();
         if (_stamped.TimeMs != now.ToUnixTimeMilliseconds())
         {
-            Envelope times = new()
-            {
-                Time = now,
-                Due = now + options.DeliverAfter,
-                Expires = now + options.TimeToLive,
-                IsForAll = _deletesForAll,
-            };
+            Envelope times = new() { Time = now, Due = now + options.DeliverAfter, Expires = now + options.TimeToLive };
             IReadOnlyList<MessageHeader> time = times.Wrap(default).Headers!;
             _stamped = (now.ToUnixTimeMilliseconds(), template with { Headers = [.. time, .. template.Headers ?? []] });
         }

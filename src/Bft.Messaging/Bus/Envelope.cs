@@ -39,7 +39,6 @@ public sealed record Envelope
     private const string AckHeader = "bft-ack";
     private const string FailedHeader = "bft-failed";
     private const string DeleteHeader = "bft-delete";
-    private const string ForAllHeader = "bft-for-all";
     private const string SealHeader = "bft-seal";
     private const string TransferHeader = "bft-transfer";
     private const string PartHeader = "bft-part";
@@ -51,7 +50,7 @@ public sealed record Envelope
     private static readonly string[] Reserved =
     [
         TypeHeader, IdHeader, InReplyToHeader, TimeHeader, ExpiresHeader, AckHeader, FailedHeader, DeleteHeader, SealHeader,
-        TransferHeader, PartHeader, RoundHeader, ReplyKeyHeader, DueHeader, CopyOfHeader, ForAllHeader,
+        TransferHeader, PartHeader, RoundHeader, ReplyKeyHeader, DueHeader, CopyOfHeader,
     ];
 
     private static readonly string[] TypeNames = ["data", "request", "response", "control"];
@@ -107,9 +106,6 @@ public sealed record Envelope
     /// <summary>For a value that such a round repeats in an ordered topic, the position at which it was first written.</summary>
     internal OrderPosition? CopyOf { get; init; }
 
-    /// <summary>Whether a deletion was made in an ordered topic. It then removes other publishers' values even after that order.</summary>
-    internal bool IsForAll { get; init; }
-
     /// <summary>A further X25519 key for the answer to an encrypted request, as 64 hexadecimal digits.</summary>
     internal string? ReplyKey { get; init; }
 
@@ -163,7 +159,6 @@ public sealed record Envelope
         Add(AckHeader, IsAckRequested ? Yes : null);
         Add(FailedHeader, IsFailure ? Yes : null);
         Add(DeleteHeader, IsDelete ? Yes : null);
-        Add(ForAllHeader, IsForAll ? Yes : null);
         Add(SealHeader, IsSealed ? Yes : null);
         Add(TransferHeader, Transfer);
         Add(PartHeader, Part?.ToString(CultureInfo.InvariantCulture));
@@ -215,7 +210,6 @@ public sealed record Envelope
         AckHeader when IdOf(value) is Yes => this with { IsAckRequested = true },
         FailedHeader when IdOf(value) is Yes => this with { IsFailure = true },
         DeleteHeader when IdOf(value) is Yes => this with { IsDelete = true },
-        ForAllHeader when IdOf(value) is Yes => this with { IsForAll = true },
         SealHeader when IdOf(value) is Yes => this with { IsSealed = true },
         TransferHeader when IdOf(value) is { } id => this with { Transfer = id },
         PartHeader when int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out int part) => this with { Part = part },

@@ -260,8 +260,9 @@ public sealed class LastValueTable : IAsyncDisposable
     private (OrderPosition, (long, long, Incarnation, PublicKey, Sequence, int)) RankOf(Written<Entry> entry, long nowMs) =>
         (_isOrdered ? entry.Value.Place : default, entry.Write.RankAt(nowMs));
 
+    /// <summary>An order makes the publishers share their keys. That outlasts it, or its end would bring deleted values back.</summary>
     private bool IsPresent(Written<Entry> entry, long nowMs) => !entry.Value.Message.Envelope.IsDelete
-        && !(_hasHadOrder && NewerRivalsOf(entry, nowMs).Any(other => other.Value.DeletesForAll));
+        && !(_hasHadOrder && NewerRivalsOf(entry, nowMs).Any(other => other.Value.Message.Envelope.IsDelete));
 
     /// <summary>Returns the other publishers' last writes of an entry's key that outrank it.</summary>
     private IEnumerable<Written<Entry>> NewerRivalsOf(Written<Entry> entry, long nowMs)
@@ -510,9 +511,6 @@ public sealed class LastValueTable : IAsyncDisposable
         public ReceivedMessage Message => message;
 
         public OrderPosition Place => place;
-
-        /// <summary>Whether it also removes the earlier values of other publishers, if the topic has had an order.</summary>
-        public bool DeletesForAll => message.Envelope.IsDelete && (place != default || message.Envelope.IsForAll);
 
         /// <summary>The table's version when this message last became its key's value.</summary>
         public long Version { get; set; }

@@ -51,7 +51,7 @@ internal sealed class TableWriter : IAsyncDisposable
         }
 
         await (_refreshing is { IsFaulted: true } ? _refreshing : Task.CompletedTask).ConfigureAwait(false);
-        Message wrapped = (envelope with { IsForAll = envelope.IsDelete && IsOrdered }).Wrap(message);
+        Message wrapped = envelope.Wrap(message);
         if (_refreshing is null)
         {
             return await _bus.Publishers.PublishAsync(_topic, wrapped, cancellationToken).ConfigureAwait(false);
