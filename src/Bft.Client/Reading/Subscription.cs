@@ -48,14 +48,7 @@ public sealed class Subscription : ISubscription
     /// </summary>
     public IReadOnlyList<UnconfirmedTip> UnconfirmedTips => _reader.Source.UnconfirmedTips;
 
-    internal bool HasBatchWaiting => _reader.HasBatchWaiting;
-
     internal bool DemandsOrder => _reader.DemandsOrder;
-
-    /// <summary>Whether a loop ends when the order is stalled, in place of waiting.</summary>
-    internal bool EndsAtStall { get; set; }
-
-    internal bool HasEndedAtStall { get; private set; }
 
     /// <summary>Reads message by message. A new loop continues where the last one stopped.</summary>
     /// <exception cref="SubscriptionException">The subscription cannot continue.</exception>
@@ -151,11 +144,6 @@ public sealed class Subscription : ISubscription
             }
 
             next.Report(_notify, _options);
-            if (EndsAtStall && next.Stall is not null)
-            {
-                HasEndedAtStall = true;
-                break;
-            }
         }
 
         return false;

@@ -172,42 +172,55 @@ public sealed class TopicExport(BftClient client)
         public async Task<Cursor> ReadAsync(SubscriptionOptions options, Action<DeliveredBatch> onBatch)
         {
             await Task.Delay(TimeSpan.FromMilliseconds(_readings++ * PauseMs), export._client.Time, cancellationToken).ConfigureAwait(false);
-            Subscription subscription = await export._client.SubscribeAsync(topic, options, cancellationToken).ConfigureAwait(false);
-            await using (((IAsyncDisposable)subscription).ConfigureAwait(false))
+            Action<ClientNotice> notify = export._client.NotifierFor(topic);
+            TopicReader reader = await TopicReader.OpenAsync(export._client, topic, options, cancellationToken).ConfigureAwait(false);
+            await using (reader.ConfigureAwait(false))
             {
-                Cursor end = subscription.End!;
+                Cursor end = reader.Source.End!;
                 export._total += end.Positions.Sum(
-                    at => Math.Max(0, (long)at.Value.Next.Value - (long)subscription.Start.PositionOf(at.Key).Next.Value));
-                export.Unconfirmed = subscription.UnconfirmedTips;
-                subscription.EndsAtStall = !export.IncludesHeads;
-                await foreach (DeliveredBatch batch in subscription.ReadBatchesAsync(cancellationToken).ConfigureAwait(false))
+                    at => Math.Max(0, (long)at.Value.Next.Value - (long)reader.Start.PositionOf(at.Key).Next.Value));
+                export.Unconfirmed = reader.Source.UnconfirmedTips;
+                await foreach (TopicEvent next in reader.ReadAllAsync(cancellationToken).ConfigureAwait(false))
                 {
-                    export._isWriting = true;
-                    onBatch(batch);
-                    if (writer.RangeOf(batch.Header.Id).IsEmpty)
+                    next.Report(notify, options);
+                    if (next.Batch is { } batch)
                     {
-                        // B4: it lies below a hole.
-                        Interlocked.Increment(ref export._skipped);
+                        await WriteAsync(batch, onBatch, reader).ConfigureAwait(false);
                     }
-                    else
+                    else if (next.Stall is not null && !export.IncludesHeads)
                     {
-                        export.Messages += batch.Count;
-                        export.Batches++;
-                        export.Bytes += batch.BodyLength;
+                        export.EndsAtStall = true;
+                        return new Cursor(topic);
                     }
-
-                    if (!subscription.HasBatchWaiting)
-                    {
-                        // The next batch may take long, and the reader of a pipe should have this one meanwhile.
-                        await output.FlushAsync(cancellationToken).ConfigureAwait(false);
-                    }
-
-                    export._isWriting = false;
                 }
 
-                export.EndsAtStall = subscription.HasEndedAtStall;
-                return subscription.HasEndedAtStall ? new Cursor(topic) : end;
+                return end;
             }
+        }
+
+        private async ValueTask WriteAsync(DeliveredBatch batch, Action<DeliveredBatch> onBatch, TopicReader reader)
+        {
+            export._isWriting = true;
+            onBatch(batch);
+            if (writer.RangeOf(batch.Header.Id).IsEmpty)
+            {
+                // B4: it lies below a hole.
+                Interlocked.Increment(ref export._skipped);
+            }
+            else
+            {
+                export.Messages += batch.Count;
+                export.Batches++;
+                export.Bytes += batch.BodyLength;
+            }
+
+            if (!reader.HasBatchWaiting)
+            {
+                // The next batch may take long, and the reader of a pipe should have this one meanwhile.
+                await output.FlushAsync(cancellationToken).ConfigureAwait(false);
+            }
+
+            export._isWriting = false;
         }
     }
 }
