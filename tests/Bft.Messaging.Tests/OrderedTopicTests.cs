@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Bft.Client;
 using Bft.Configuration;
 using Bft.Hosting;
+using Bft.Protocol.Bodies;
 using Bft.Protocol.Ordering;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -68,7 +69,7 @@ public sealed class OrderedTopicTests : ClusterTest
     }
 
     [Fact]
-    public async Task A_table_keeps_its_values_when_its_topic_gets_an_order_and_when_that_ends()
+    public async Task A_keys_newest_write_or_deletion_wins_when_its_topic_gets_an_order_and_when_that_ends()
     {
         const string Berths = "berths";
         BftClient admin = Cluster.Connect("admin@default");
@@ -85,14 +86,16 @@ public sealed class OrderedTopicTests : ClusterTest
 
         await admin.Directory.ChangeAsync(edit => edit.SetOrderers(Berths), Limit);
         await PlaceAsync(() => Carol.PutAsync(Berths, "other", Text("1"), Limit), Berths);
-        Assert.Equal("new new own", await ValuesAsync());
+        Assert.Equal("new new -", await ValuesAsync());
 
-        await PlaceAsync(() => Carol.DeleteAsync(Berths, "x", Limit), Berths);
+        // A program without the bus deletes in the same way.
+        Message deletion = new Envelope { IsDelete = true, Time = DateTimeOffset.UtcNow }.Wrap(Text("", "x"));
+        await PlaceAsync(() => Carol.Publishers.PublishAsync(new(Berths), deletion, Limit), Berths);
         await PlaceAsync(() => Alice.PutAsync(Berths, "y", Text("later"), Limit), Berths);
-        Assert.Equal("- later own", await ValuesAsync());
+        Assert.Equal("- later -", await ValuesAsync());
 
         await admin.Directory.ChangeAsync(edit => edit.EndOrder(Berths), Limit);
-        Assert.Equal("- later own", await ValuesAsync());
+        Assert.Equal("- later -", await ValuesAsync());
 
         async Task<string> ValuesAsync()
         {
@@ -152,7 +155,7 @@ public sealed class OrderedTopicTests : ClusterTest
         await Bob.PublishAsync(Ships, Text("waits"), null, Limit);
 
         OrderStatus status = await OrderSurvey.TakeAsync(Carol.Client, new(Ships), hasWaited: true, Limit);
-        Assert.Matches(@"The longest silent: (\S+)\. Start `bft order run`.* The last records: \1 \d+ s ago\.", status.WhyStalled);
+        Assert.Matches(@"Start `bft order run` for (\S+), or .* The last record of \1 is \d+ s old\.", status.WhyStalled);
 
         using MemoryStream file = new();
         await new TopicExport(Carol.Client) { IncludesHeads = false }.WriteAsync(Ships, file, new() { Ordered = true }, Limit);
@@ -171,6 +174,7 @@ public sealed class OrderedTopicTests : ClusterTest
         await PlaceAsync(() => Alice.PutAsync(Ships, "eta", Text("old"), Limit));
         await PlaceAsync(() => Bob.PutAsync(Ships, "eta", Text("new"), Limit));
         await using LastValueTable live = await Carol.OpenTableAsync(Ships, Limit);
+        Task<List<string>> watched = live.WatchAsync(Limit).Select(message => message.GetText()).ToListAsync(Limit).AsTask();
 
         for (int copies = 0; copies < 2; copies++)
         {
@@ -178,6 +182,10 @@ public sealed class OrderedTopicTests : ClusterTest
             await using LastValueTable fresh = await Carol.OpenTableAsync(Ships, Limit);
             Assert.Equal(("new", "new"), (live.Get("eta")?.GetText(), fresh.Get("eta")?.GetText()));
         }
+
+        // A watcher applies changes as they come, so a copy of the old value would bring that back.
+        await live.DisposeAsync();
+        Assert.Equal(["new"], (await watched).SkipWhile(text => text == "old").Distinct());
     }
 
     [Fact]

@@ -158,8 +158,8 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
         // Without a quorum at least so many are missing, and O6 makes the others repeat their records.
         OrdererInfo[] willing = [.. orderers.Where(one => !absent.ContainsKey(one.Key)).OrderBy(one => one.LastRecord)];
         string names = NamesOf(willing.Take(willing.Length - quorum + 1).Select(one => one.Key));
-        string reason = $"It needs {quorum} of its {orderers.Length} orderers. The longest silent: {names}. Start `bft order run` there, "
-            + $"or read the logs. The last records: {string.Join(", ", willing.Select(AgeOf))}.";
+        string reason = $"It needs {quorum} of its {orderers.Length} orderers. Start `bft order run` for {names}, "
+            + $"or read the logs there. {string.Join(' ', willing.Select(AgeOf))}";
         TopicRules rules = client.Cluster.RulesOf(records);
         bool hasShare = (rules.EnforcedPromise is not null || rules.Holders is not []) && rules.Owner?.RetainBytes is not null;
         return PlainText.Escape(hasShare ? $"{reason} They also wait while their records fill the owner's retainBytes." : reason);
@@ -171,7 +171,7 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
     {
         string name = client.Cluster.LabelOf(orderer.Key);
         return client.Time.GetUtcNow() - orderer.LastRecord is { } age
-            ? FormattableString.Invariant($"{name} {Math.Max(0, age.TotalSeconds):0} s ago")
-            : $"{name} none";
+            ? FormattableString.Invariant($"The last record of {name} is {Math.Max(0, age.TotalSeconds):0} s old.")
+            : $"There is no record of {name}.";
     }
 }
