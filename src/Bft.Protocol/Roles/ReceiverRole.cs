@@ -287,7 +287,9 @@ internal sealed class ReceiverRole
         {
             OnAcceptedFloor(floor.Stream, accepted, effects);
         }
-        else if (floor.Sequence > stream.Missing)
+
+        // The accepted floor may be another witness's. This one's later batches would then pass for a slow line.
+        if (floor.Sequence > stream.Missing)
         {
             effects.Wanted.Add(new Wanted(stream.Id, stream.Missing, from, WantedReason.Cut));
         }

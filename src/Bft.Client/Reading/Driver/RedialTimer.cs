@@ -16,6 +16,13 @@ internal sealed class RedialTimer(ulong chance)
 
     public bool IsDue(long nowMs) => nowMs >= _at;
 
+    /// <summary>The last subscription was a good one, so the next may begin at once.</summary>
+    public void Reset(long nowMs)
+    {
+        _delay = Backoff.Dialing.FirstMs;
+        _at = nowMs;
+    }
+
     /// <summary>The subscription ended, or could not be opened.</summary>
     /// <param name="openedAtMs">Null when it never was open.</param>
     /// <param name="nowMs">Now.</param>
@@ -23,8 +30,7 @@ internal sealed class RedialTimer(ulong chance)
     {
         if (nowMs - openedAtMs >= Backoff.GoodSessionMs)
         {
-            _delay = Backoff.Dialing.FirstMs;
-            _at = nowMs;
+            Reset(nowMs);
             return;
         }
 

@@ -71,7 +71,9 @@ internal sealed class ServingChoice(ReaderSetup setup, ReaderCalls calls, Receiv
             _floorNamed = null;
             if (Link.IsOpen && Link.Witness == floor.From)
             {
+                // A floor is an answer and no failure. During a back-off, retention would move the next witness's floor on.
                 calls.Close(Link, reason: null);
+                Link.ResetBackOff(NowMs);
             }
         }
 
