@@ -55,6 +55,24 @@ public sealed class FloorTests : DriverFixture
     }
 
     [Fact]
+    public void R4_floors_that_keep_rising_are_overtaken_without_a_back_off()
+    {
+        VerifiedBatch[] batches = Cluster.Stream(1).AppendMany(12);
+        Run(100);
+        int floor = 0;
+        WitnessIndex serving;
+        do
+        {
+            serving = Assert.NotNull(Outputs.Serving);
+            Floor(serving, batches, ++floor);
+            Run(240);
+        }
+        while (Outputs.Serving != serving);
+
+        Assert.Equal(batches[floor].Reference.Sequence, Outputs.Notices.OfType<SlotsSkipped>().Last().Floor);
+    }
+
+    [Fact]
     public void R4_a_floor_is_held_against_who_named_it_and_not_against_the_next()
     {
         Run(100);
@@ -69,7 +87,7 @@ public sealed class FloorTests : DriverFixture
         Assert.Equal(next, Outputs.Serving);
     }
 
-    /// <summary>The witness keeps the stream's bodies from slot 3 on.</summary>
-    private void Floor(WitnessIndex from, VerifiedBatch[] batches) => Driver.OnFrame(
-        from, SubscriptionChannel.Bodies, new FloorFrame(batches[3].Reference.Slot, Cluster.Certify(batches[^1].Reference).Certificate.Bytes));
+    /// <summary>The witness keeps the stream's bodies from that slot on.</summary>
+    private void Floor(WitnessIndex from, VerifiedBatch[] batches, int floor = 3) => Driver.OnFrame(
+        from, SubscriptionChannel.Bodies, new FloorFrame(batches[floor].Reference.Slot, Cluster.Certify(batches[^1].Reference).Certificate.Bytes));
 }

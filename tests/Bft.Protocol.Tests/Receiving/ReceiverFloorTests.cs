@@ -33,6 +33,20 @@ public sealed class ReceiverFloorTests : ReceiverFixture
         Assert.Equal(Refs(_batches[2..]), Delivered());
     }
 
+    [Theory]
+    [InlineData(2UL, false)]
+    [InlineData(3UL, true)]
+    public void R4_the_serving_witness_is_left_if_its_floor_is_above_the_accepted_one(ulong floor, bool isLeft)
+    {
+        Floor(0, 2);
+        Floor(1, 3);
+
+        Floor(2, floor);
+
+        Assert.Equal([new Skipped(_stream, Sequence.Zero, new Sequence(2))], Effects.Skipped);
+        Assert.Equal(isLeft, Effects.Wanted.Contains(new Wanted(_stream, new Sequence(2), W(2), WantedReason.Cut)));
+    }
+
     [Fact]
     public void R4_a_floor_at_the_next_slot_has_cut_nothing_that_is_missing()
     {
