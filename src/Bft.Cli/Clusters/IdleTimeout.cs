@@ -9,7 +9,9 @@ internal sealed class IdleTimeout : IAsyncDisposable
     /// <summary>Without --timeout: a witness that starts needs a moment, one that is not there never answers.</summary>
     public static readonly TimeSpan FirstAnswer = TimeSpan.FromSeconds(10);
 
+    /// <summary>A witness that has accepted a connection is there, and either it or this machine is busy.</summary>
     private static readonly TimeSpan SlowFirstAnswer = TimeSpan.FromMinutes(1);
+
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StepMax = TimeSpan.FromMilliseconds(500);
 
@@ -39,9 +41,6 @@ internal sealed class IdleTimeout : IAsyncDisposable
 
     /// <summary>Asked now and then: whether nobody wants any more what is waited for.</summary>
     public Func<bool> IsUnwanted { get; init; } = static () => false;
-
-    /// <summary>Many replicas start at once, and are slow then. So they wait longer once a connection was accepted.</summary>
-    public bool IsReplica { get; init; }
 
     /// <summary>It was given up because nobody wants it.</summary>
     public bool WasUnwanted { get; private set; }
@@ -114,7 +113,7 @@ internal sealed class IdleTimeout : IAsyncDisposable
 
             // A quorum is not required, because a witness seems lost while its connection is full of a batch.
             bool isBusy = line?.IsBusy(waited, moved) == true && _watch.WasReached && _watch.KnownCause is null;
-            TimeSpan firstAnswer = chosenFirstAnswer ?? (IsReplica && moved.Bytes > 0 ? SlowFirstAnswer : FirstAnswer);
+            TimeSpan firstAnswer = chosenFirstAnswer ?? (moved.Bytes > 0 ? SlowFirstAnswer : FirstAnswer);
             TimeSpan? limit = _watch.WasReached ? timeout : firstAnswer;
             if (_watch.IsHopeless || (waited > limit && !isBusy))
             {

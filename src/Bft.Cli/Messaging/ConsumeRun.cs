@@ -24,7 +24,6 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
         await using IdleTimeout idleTimeout = new(
             connection.Watch, session.Get(TimeoutOption), null, () => Volatile.Read(ref _busy) == 0, "no job arrived", session.Interrupted)
         {
-            IsReplica = true,
             IsUnwanted = () => exec is null && Volatile.Read(ref _busy) == 0 && StandardOutput.IsUnread,
         };
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(idleTimeout.Token);

@@ -11,7 +11,8 @@ internal static class MessageLoop
     public static Option<long?> Count { get; } = CountOption();
 
     public static Option<TimeSpan?> Timeout { get; } = Options.Timeout(
-        "Give up when no message arrives for this long. Default: never, or 10s if no witness has been reached yet.");
+        "Give up when no message arrives for this long. Default: never. Until a witness has answered, it is 60s, "
+        + "or 10s if none accepts a connection.");
 
     /// <remarks>A loop that only prints also ends when nobody reads its output any more.</remarks>
     public static async Task RunAsync(

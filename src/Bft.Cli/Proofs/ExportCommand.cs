@@ -21,7 +21,7 @@ internal static class ExportCommand
     };
 
     private static readonly Option<TimeSpan?> Timeout = Options.Timeout(
-        "Give up when no batch arrives for this long. Default: 60s, or 10s if no witness has been reached yet.");
+        "Give up when no batch arrives for this long. Default: 60s, or 10s if no witness accepts a connection.");
 
     private static readonly Option<bool> NoHeads = new("--no-heads")
     {

@@ -62,5 +62,5 @@ internal static class PublishOptions
     };
 
     public static Option<TimeSpan?> Timeout { get; } = Options.Timeout(
-        "Give up when nothing is certified for this long. Default: 60s, or 10s if no witness has been reached yet.");
+        "Give up when nothing is certified for this long. Default: 60s, or 10s if no witness accepts a connection.");
 }

@@ -20,6 +20,25 @@ public sealed class UnreachableTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    public async Task Without_a_timeout_witnesses_that_accept_a_connection_are_waited_for()
+    {
+        using TestCluster cluster = new();
+        await cluster.StartAsync(0, 1, 2, 3);
+        await cluster.OkAsync("publish", "other", "--message", "x");
+        string witnesses = string.Join(' ', Enumerable.Range(0, 4).Select(index => cluster.Witness(index).Id));
+        await BftProcess.ShellAsync($"kill -STOP {witnesses}");
+
+        Task<BftResult> publishing = cluster.OkAsync("publish", "news", "--message", "late");
+        Task<BftResult> reading = cluster.OkAsync("subscribe", "news", "--count", "1", "--raw");
+        await Task.Delay(TimeSpan.FromSeconds(20));
+        await BftProcess.ShellAsync($"kill -CONT {witnesses}");
+
+        await publishing;
+        Assert.Equal("late", (await reading).Output);
+    }
+
+    [Fact]
     public async Task The_lag_of_a_group_is_given_up_too()
     {
         using TestCluster cluster = new();
