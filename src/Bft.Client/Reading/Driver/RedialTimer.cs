@@ -16,12 +16,8 @@ internal sealed class RedialTimer(ulong chance)
 
     public bool IsDue(long nowMs) => nowMs >= _at;
 
-    /// <summary>The last subscription was a good one, so the next may begin at once.</summary>
-    public void Reset(long nowMs)
-    {
-        _delay = Backoff.Dialing.FirstMs;
-        _at = nowMs;
-    }
+    /// <summary>Lets the next subscription begin at once. If that one fails, the back-off goes on where it was.</summary>
+    public void Skip(long nowMs) => _at = nowMs;
 
     /// <summary>The subscription ended, or could not be opened.</summary>
     /// <param name="openedAtMs">Null when it never was open.</param>
@@ -30,7 +26,8 @@ internal sealed class RedialTimer(ulong chance)
     {
         if (nowMs - openedAtMs >= Backoff.GoodSessionMs)
         {
-            Reset(nowMs);
+            _delay = Backoff.Dialing.FirstMs;
+            _at = nowMs;
             return;
         }
 

@@ -73,7 +73,7 @@ internal sealed class ServingChoice(ReaderSetup setup, ReaderCalls calls, Receiv
             {
                 // A floor is an answer and no failure. During a back-off, retention would move the next witness's floor on.
                 calls.Close(Link, reason: null);
-                Link.ResetBackOff(NowMs);
+                Link.SkipBackOff(NowMs);
             }
         }
 

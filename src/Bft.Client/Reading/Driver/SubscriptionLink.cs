@@ -45,7 +45,7 @@ internal sealed class SubscriptionLink(SubscriptionChannel channel, ulong chance
     /// <summary>Nothing is open or dialled, and it is time to.</summary>
     public bool IsDue(long nowMs) => Witness is null && _redial.IsDue(nowMs);
 
-    public void ResetBackOff(long nowMs) => _redial.Reset(nowMs);
+    public void SkipBackOff(long nowMs) => _redial.Skip(nowMs);
 
     public void Open(WitnessIndex witness, StartFrame start)
     {
