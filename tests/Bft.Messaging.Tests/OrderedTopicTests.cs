@@ -59,10 +59,15 @@ public sealed class OrderedTopicTests : ClusterTest
         await PlaceAsync(() => Bob.DeleteAsync(Ships, "berth", Limit));
 
         await using LastValueTable fresh = await Carol.OpenTableAsync(Ships, Limit);
-        await UntilAsync(() => live.Get("eta")?.GetText() == "last" && live.Entries.Count == 2 && live.Get("berth") is null);
+        await UntilAsync(() => live.Get("eta")?.GetText() == "last" && live.Entries.Count == 1 && live.Get("berth") is null);
         Assert.Equal("last", fresh.Get("eta")?.GetText());
         Assert.Null(fresh.Get("berth"));
-        Assert.Equal(["ahead", "last"], fresh.Entries.Select(entry => entry.GetText()));
+        Assert.Equal(["last"], fresh.Entries.Select(entry => entry.GetText()));
+        Assert.Equal("ahead", fresh.Get(Alice.Client.Identity, "eta"u8)?.GetText());
+
+        await PlaceAsync(() => Bob.PutAsync(Ships, "berth", Text("9"), Limit));
+        await UntilAsync(() => live.Get("berth") is not null);
+        Assert.Equal(["last", "9"], live.Entries.Select(entry => entry.GetText()));
 
         Task<PublishedMessage> WriteAsync(MessageBus bus, string key, string value, TimeSpan skew) =>
             bus.Publishers.PublishAsync(new(Ships), new Envelope { Time = DateTimeOffset.UtcNow + skew }.Wrap(Text(value, key)), Limit);
@@ -84,7 +89,10 @@ public sealed class OrderedTopicTests : ClusterTest
         await Bob.DeleteAsync(Berths, "z", Limit);
         Assert.Equal("new new own", await ValuesAsync());
 
+        await using LastValueTable live = await Carol.OpenTableAsync(Berths, Limit);
+        ValueTask<ReceivedMessage> removed = live.WatchAsync(Limit).FirstAsync(message => message.Envelope.IsDelete, Limit);
         await admin.Directory.ChangeAsync(edit => edit.SetOrderers(Berths), Limit);
+        Assert.Equal("z"u8.ToArray(), (await removed).Key.ToArray());
         await PlaceAsync(() => Carol.PutAsync(Berths, "other", Text("1"), Limit), Berths);
         Assert.Equal("new new -", await ValuesAsync());
 
@@ -171,21 +179,24 @@ public sealed class OrderedTopicTests : ClusterTest
     {
         await Cluster.Connect("admin@default").Directory.ChangeAsync(
             edit => edit.SetTopic(new DirectoryTopic(Ships, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(8) }), Limit);
-        await PlaceAsync(() => Alice.PutAsync(Ships, "eta", Text("old"), Limit));
+        OrderPosition old = await PlaceAsync(() => Alice.PutAsync(Ships, "eta", Text("old"), Limit));
         await PlaceAsync(() => Bob.PutAsync(Ships, "eta", Text("new"), Limit));
         await using LastValueTable live = await Carol.OpenTableAsync(Ships, Limit);
         Task<List<string>> watched = live.WatchAsync(Limit).Select(message => message.GetText()).ToListAsync(Limit).AsTask();
 
         for (int copies = 0; copies < 2; copies++)
         {
-            await Carol.ReadAsync(Ships, new() { From = StartFrom.Latest }, Limit).FirstAsync(message => message.GetText() == "old", Limit);
+            await Carol.ReadAsync(Ships, new() { From = StartFrom.Latest }, Limit).FirstAsync(message => message.GetText() == "new", Limit);
+
+            // A round copies a replaced value only if it has read the table just before the newer write.
+            await PlaceAsync(() => Alice.Publishers.PublishAsync(new(Ships), new Envelope { CopyOf = old }.Wrap(Text("old", "eta")), Limit));
             await using LastValueTable fresh = await Carol.OpenTableAsync(Ships, Limit);
             Assert.Equal(("new", "new"), (live.Get("eta")?.GetText(), fresh.Get("eta")?.GetText()));
         }
 
         // A watcher applies changes as they come, so a copy of the old value would bring that back.
         await live.DisposeAsync();
-        Assert.Equal(["new"], (await watched).SkipWhile(text => text == "old").Distinct());
+        Assert.Equal(["new"], (await watched).Distinct());
     }
 
     [Fact]

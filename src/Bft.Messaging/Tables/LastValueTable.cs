@@ -39,7 +39,7 @@ public sealed class LastValueTable : IAsyncDisposable
     private ulong? _purgedUpTo;
     private bool _isFull;
     private bool _isOrdered;
-    private bool _hasHadOrder;
+    private bool _isShared; // each key has one value for all publishers
 
     private LastValueTable(long bytesPerPublisherMax, OrganisationShares shares, TimeProvider time)
     {
@@ -66,6 +66,7 @@ public sealed class LastValueTable : IAsyncDisposable
     }
 
     /// <summary>The last message of each publisher for each key that is not deleted, from the oldest to the newest.</summary>
+    /// <remarks>In a topic that has had an order, each key has only its last write, whoever has published it.</remarks>
     public IReadOnlyList<ReceivedMessage> Entries
     {
         get
@@ -110,13 +111,14 @@ public sealed class LastValueTable : IAsyncDisposable
         }
     }
 
-    /// <summary>Returns one publisher's value of a key, or null.</summary>
+    /// <summary>Returns one publisher's value of a key, or null. What other publishers write does not count here.</summary>
     public ReceivedMessage? Get(PublicKey publisher, ReadOnlySpan<byte> key)
     {
         lock (_gate)
         {
-            long nowMs = Advance();
-            return WriterOf(publisher)?.Entries[Convert.ToBase64String(key)] is { } entry && IsPresent(entry, nowMs) ? entry.Value.Message : null;
+            Advance();
+            ReceivedMessage? last = WriterOf(publisher)?.Entries[Convert.ToBase64String(key)]?.Value.Message;
+            return last is { Envelope.IsDelete: false } ? last : null;
         }
     }
 
@@ -260,16 +262,40 @@ public sealed class LastValueTable : IAsyncDisposable
     private (OrderPosition, (long, long, Incarnation, PublicKey, Sequence, int)) RankOf(Written<Entry> entry, long nowMs) =>
         (_isOrdered ? entry.Value.Place : default, entry.Write.RankAt(nowMs));
 
-    /// <summary>An order makes the publishers share their keys. That outlasts it, or its end would bring deleted values back.</summary>
-    private bool IsPresent(Written<Entry> entry, long nowMs) => !entry.Value.Message.Envelope.IsDelete
-        && !(_hasHadOrder && NewerRivalsOf(entry, nowMs).Any(other => other.Value.Message.Envelope.IsDelete));
+    private bool IsPresent(Written<Entry> entry, long nowMs) => !entry.Value.Message.Envelope.IsDelete && !IsReplaced(entry, nowMs);
 
-    /// <summary>Returns the other publishers' last writes of an entry's key that outrank it.</summary>
-    private IEnumerable<Written<Entry>> NewerRivalsOf(Written<Entry> entry, long nowMs)
+    /// <summary>Tells whether another publisher has a newer write of an entry's key, and that counts.</summary>
+    private bool IsReplaced(Written<Entry> entry, long nowMs)
     {
+        if (!_isShared)
+        {
+            return false;
+        }
+
         string key = Convert.ToBase64String(entry.Value.Message.Key.Span);
         return _writers.Values.Select(writer => writer.Entries[key]).OfType<Written<Entry>>()
-            .Where(other => RankOf(other, nowMs).CompareTo(RankOf(entry, nowMs)) > 0);
+            .Any(other => RankOf(other, nowMs).CompareTo(RankOf(entry, nowMs)) > 0);
+    }
+
+    /// <summary>An order makes the publishers share their keys. That outlasts it, or its end would bring deleted values back.</summary>
+    private void FollowOrder(ClusterFile cluster, Topic topic, bool hasPosition = false)
+    {
+        lock (_gate)
+        {
+            bool isOrdered = hasPosition || (_isOrdered && cluster.OrderOf(topic) is not null);
+            bool isShared = _isShared || isOrdered || !cluster.Directory.OrderHistory.Of(topic.Name).IsEmpty;
+            bool hasOtherWinners = isShared != _isShared || (_isOrdered && !isOrdered);
+            _isOrdered = isOrdered;
+            _isShared = isShared;
+            if (hasOtherWinners)
+            {
+                // Watchers get each key's winner again.
+                foreach (Written<Entry> entry in _byVersion.Values.ToArray())
+                {
+                    OnChanged(entry, entry);
+                }
+            }
+        }
     }
 
     private IEnumerable<ReceivedMessage> NewerThan(long version, long nowMs)
@@ -277,11 +303,8 @@ public sealed class LastValueTable : IAsyncDisposable
         IEnumerable<Written<Entry>> newer = _version - version < _byVersion.Count
             ? Enumerable.Range(1, (int)(_version - version)).Select(step => _byVersion.GetValueOrDefault(version + step)).OfType<Written<Entry>>()
             : _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value);
-        return newer.Where(entry => IsChange(entry, nowMs)).Select(entry => entry.Value.Message);
+        return newer.Where(entry => !IsReplaced(entry, nowMs)).Select(entry => entry.Value.Message);
     }
-
-    /// <summary>A watcher applies changes as they come, so it must not get a round's copy of a value that was replaced.</summary>
-    private bool IsChange(Written<Entry> entry, long nowMs) => entry.Value.Message.Envelope.CopyOf is null || !NewerRivalsOf(entry, nowMs).Any();
 
     private async Task RunAsync(MessageBus bus, Topic topic, SubjectFilter? filter, Cursor head)
     {
@@ -305,8 +328,9 @@ public sealed class LastValueTable : IAsyncDisposable
     {
         HashSet<PublicKey> nameless = []; // bound: the topic's publishers
 
-        // A claimed time can come while nothing is published, and a watcher must then learn of the change.
-        ITimer ticks = _time.CreateTimer(_ => Advance(), null, Tick, Tick);
+        // A claimed time or an order can come while nothing is published, and a watcher must then learn of the change.
+        FollowOrder(bus.Client.Cluster, topic);
+        ITimer ticks = _time.CreateTimer(_ => OnTick(), null, Tick, Tick);
         await using ConfiguredAsyncDisposable ticking = ticks.ConfigureAwait(false);
         await foreach (TopicEvent next in bus.Client.FollowAsync(topic, new() { KnownEnd = head }, _ending.Token).ConfigureAwait(false))
         {
@@ -330,6 +354,12 @@ public sealed class LastValueTable : IAsyncDisposable
             }
         }
 
+        void OnTick()
+        {
+            FollowOrder(bus.Client.Cluster, topic);
+            Advance();
+        }
+
         // An unknown key may continue a rotated one. One reading of the directory names all writers up to the head.
         ValueTask LearnNameAsync(DeliveredBatch batch) =>
             Observer is null && NameOf(batch.Header.Publisher) is null && nameless.Add(batch.Header.Publisher)
@@ -340,12 +370,14 @@ public sealed class LastValueTable : IAsyncDisposable
 
     private void OnBatch(MessageBus bus, DeliveredBatch batch, SubjectFilter? filter)
     {
-        lock (_gate)
+        if (batch.OrderPosition is not null)
         {
-            ClusterFile cluster = bus.Client.Cluster;
-            _isOrdered = batch.OrderPosition is not null || (_isOrdered && cluster.OrderOf(batch.Header.Topic) is not null);
-            _hasHadOrder |= _isOrdered || !cluster.Directory.OrderHistory.Of(batch.Header.Topic.Name).IsEmpty;
-            if (StreamLink.Of(batch) is { } link)
+            FollowOrder(bus.Client.Cluster, batch.Header.Topic, hasPosition: true);
+        }
+
+        if (StreamLink.Of(batch) is { } link)
+        {
+            lock (_gate)
             {
                 _links.Add(link);
             }
