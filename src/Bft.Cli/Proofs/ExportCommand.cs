@@ -26,7 +26,7 @@ internal static class ExportCommand
     private static readonly Option<bool> NoHeads = new("--no-heads")
     {
         Description = "Leave out the witnesses' signed heads, which prove that the file is complete. "
-            + "It implies --no-order. With --ordered, the export of a stalled order ends at its last position.",
+            + "It implies --no-order. With --ordered, the export of a whole topic ends where its order has stalled.",
     };
 
     private static readonly Option<bool> NoOrder = new("--no-order")
