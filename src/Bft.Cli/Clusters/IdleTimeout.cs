@@ -9,9 +9,7 @@ internal sealed class IdleTimeout : IAsyncDisposable
     /// <summary>Without --timeout: a witness that starts needs a moment, one that is not there never answers.</summary>
     public static readonly TimeSpan FirstAnswer = TimeSpan.FromSeconds(10);
 
-    /// <summary>A witness that has accepted a connection is there, and either it or this machine is busy.</summary>
     private static readonly TimeSpan SlowFirstAnswer = TimeSpan.FromMinutes(1);
-
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StepMax = TimeSpan.FromMilliseconds(500);
 
@@ -113,7 +111,7 @@ internal sealed class IdleTimeout : IAsyncDisposable
 
             // A quorum is not required, because a witness seems lost while its connection is full of a batch.
             bool isBusy = line?.IsBusy(waited, moved) == true && _watch.WasReached && _watch.KnownCause is null;
-            TimeSpan firstAnswer = chosenFirstAnswer ?? (moved.Bytes > 0 ? SlowFirstAnswer : FirstAnswer);
+            TimeSpan firstAnswer = chosenFirstAnswer ?? (_watch.WasConnected ? SlowFirstAnswer : FirstAnswer);
             TimeSpan? limit = _watch.WasReached ? timeout : firstAnswer;
             if (_watch.IsHopeless || (waited > limit && !isBusy))
             {

@@ -19,7 +19,7 @@ internal sealed class WitnessWait(Session session, Connection connection, TimeSp
 
     public TimeSpan Timeout => chosen ?? byDefault;
 
-    /// <summary>Without --timeout, a cluster in which no witness answers is given up after this time.</summary>
+    /// <summary>Without --timeout, a cluster in which no witness accepts a connection is given up after this time.</summary>
     public TimeSpan FirstAnswer { get; init; } = IdleTimeout.FirstAnswer;
 
     /// <summary>The failure after which the question was last repeated.</summary>
@@ -60,7 +60,7 @@ internal sealed class WitnessWait(Session session, Connection connection, TimeSp
 
     private TimeSpan TimeoutAfter(Exception failure) => failure switch
     {
-        TooFewAnswersException { IsRefusal: false, Answers: 0 } => chosen ?? FirstAnswer,
+        TooFewAnswersException { IsRefusal: false, Answers: 0 } when !connection.Watch.WasConnected => chosen ?? FirstAnswer,
         TooFewAnswersException { IsRefusal: false } or EndNotReachedException => Timeout,
         _ => TimeSpan.Zero,
     };

@@ -35,6 +35,9 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     /// <summary>Some witness answered at some time.</summary>
     public bool WasReached => Volatile.Read(ref _everReached) != 0 || (_wasAnswered |= Answering > 0);
 
+    /// <summary>Whether a witness has accepted a connection. If it is silent then, it or this machine is busy, so waiting may help.</summary>
+    public bool WasConnected => Transferred().Bytes > 0 && _wrongPins.Count < Cluster.Witnesses.Count;
+
     public TimeProvider Time => session.Time;
 
     public ClientDirectory? Directory { get; set; }

@@ -31,10 +31,11 @@ public sealed class UnreachableTests
 
         Task<BftResult> publishing = cluster.OkAsync("publish", "news", "--message", "late");
         Task<BftResult> reading = cluster.OkAsync("subscribe", "news", "--count", "1", "--raw");
+        Task<BftResult> listing = cluster.OkAsync("client", "list");
         await Task.Delay(TimeSpan.FromSeconds(20));
         await BftProcess.ShellAsync($"kill -CONT {witnesses}");
 
-        await publishing;
+        await Task.WhenAll(publishing, listing);
         Assert.Equal("late", (await reading).Output);
     }
 
