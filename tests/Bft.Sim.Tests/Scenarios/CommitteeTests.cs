@@ -58,6 +58,7 @@ public sealed class CommitteeTests
     }
 
     [Theory]
+    [InlineData(472)] // One frame filled a share of acks, and made some of their streams known.
     [InlineData(4544)] // Retention kept a damaged record for a newcomer, which could then not skip the slot.
     [InlineData(5521)] // A faulty member showed the operators a quorum of approvals that it hid from the members.
     [InlineData(8053)] // Retention deleted certificates that no other witness had yet.

@@ -42,13 +42,29 @@ internal sealed partial class Shares
 
     private List<(int Sender, BatchRef Batch)> ToKeep((int Sender, BatchRef Batch)[] before, int sender, BatchRef[] sent)
     {
+        int faultyMax = Facts.MembersFor(_input.Party.Id).FaultyMax;
+        List<(int Sender, BatchRef Batch)> others = [.. before.Where(ack => ack.Sender != sender)];
         List<BatchRef> own = [.. before.Where(ack => ack.Sender == sender).Select(ack => ack.Batch)];
+        List<BatchRef> counted = [];
         foreach (BatchRef batch in sent.Where(batch => !own.Contains(batch)))
         {
+            if (counted.Exists(one => one.Stream == batch.Stream))
+            {
+                counted.Add(batch);
+                continue;
+            }
+
             own.Add(batch);
             if (own.Count > RunPlan.UnknownAcksMax)
             {
                 own.RemoveAt(0);
+            }
+
+            // W6: the stream becomes known in the middle of the frame, and its acks leave the share.
+            if (others.Count(ack => ack.Batch == batch) >= faultyMax)
+            {
+                counted.AddRange(own.Where(one => one.Stream == batch.Stream));
+                own.RemoveAll(one => one.Stream == batch.Stream);
             }
         }
 
@@ -57,7 +73,7 @@ internal sealed partial class Shares
             Reach("acks of unknown streams overflow (C3)");
         }
 
-        return [.. before.Where(ack => ack.Sender != sender), .. own.Select(batch => (sender, batch))];
+        return [.. others, .. own.Concat(counted).Select(batch => (sender, batch))];
     }
 
     private void Compare(WitnessRole role, List<(int Sender, BatchRef Batch)> expected, (int Sender, BatchRef Batch)[] after)
