@@ -97,7 +97,9 @@ internal sealed partial class AdminParty(SimulatedCluster cluster, int id, strin
 
         List<Slot> slots = changes.ConvertAll(change => Publish(change));
         _story.Published.AddRange(slots);
-        _story.LastPublished.AddRange(slots);
+
+        // What the admin tries after its command is no part of that, and needs no lease.
+        _story.LastPublished.AddRange(_story.HasSucceeded ? [] : slots);
         _unconfirmed.AddRange(slots);
         if (IsLeaving && !isClosing)
         {

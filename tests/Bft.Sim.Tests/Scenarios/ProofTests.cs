@@ -3,6 +3,7 @@ namespace Bft.Sim.Tests.Scenarios;
 public sealed class ProofTests
 {
     [Theory]
+    [InlineData(91UL)] // An admin publishes again after its command, while another command runs.
     [InlineData(973089370UL)] // A purge ends a call while the reader still looks for its start.
     [InlineData(973089781UL)] // A topic that is kept for ever has an age for its history.
     [Trait("Category", "CI")]
