@@ -177,7 +177,9 @@ public sealed class QueueCrashTests
             }
 
             Receive();
-            _owed.UnionWith(_simulated.MayConfirm ? _routed : []);
+
+            // .NET 11.0.0 can throw when a HashSet that removals have emptied is united with another HashSet.
+            _owed.UnionWith(_simulated.MayConfirm ? _routed.ToArray() : []);
             _routed.RemoveWhere(_owed.Contains);
         }
 
