@@ -205,7 +205,7 @@ internal sealed class TopicReader : IAsyncDisposable
         // changes hold no reader up, or one busy admin could slow them all.
         if (!_hasYieldedBatch && _names is not null)
         {
-            await _names.CaughtUp.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await _names.CatchUpAsync(isWanted: () => !_isClosed, cancellationToken).ConfigureAwait(false);
         }
 
         return _opener.HasOrderChanged;

@@ -52,6 +52,37 @@ public sealed class DefaultOrderTests : DirectoryCluster
 
     [Fact]
     [Trait("Category", "CI")]
+    public async Task O13_a_reader_learns_of_the_order_however_long_it_takes_to_read_the_directory()
+    {
+        await PrepareAsync();
+        using ManualResetEventSlim release = new();
+        TaskCompletionSource held = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using BftClient reader = BftClient.Connect(Cluster.Connect("listed").Options with { OnNotice = HoldFirstReading });
+        Task refreshing = Task.Run(() => reader.Directory.RefreshAsync(Token), Token);
+        await held.Task.WaitAsync(Token);
+        await using Ordering ordering = await OrderAsync();
+        await PlaceAsync(2);
+
+        await using Subscription all = await reader.SubscribeAsync(Ships, null, Token);
+        Task<Delivery> first = all.FirstAsync(Token).AsTask();
+        await Task.Delay(TimeSpan.FromSeconds(7), Token);
+        release.Set();
+
+        Assert.Equal(new OrderPosition(0), (await first).OrderPosition);
+        await refreshing;
+
+        // The next reading of the directory cannot begin before this callback has returned.
+        void HoldFirstReading(ClientNotice notice)
+        {
+            if (notice is DirectoryChanged && held.TrySetResult())
+            {
+                release.Wait(Token);
+            }
+        }
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
     public async Task O13_the_last_messages_are_counted_when_a_stall_is_over()
     {
         await PrepareAsync();

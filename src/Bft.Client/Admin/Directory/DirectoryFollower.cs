@@ -38,10 +38,12 @@ internal sealed class DirectoryFollower
     private DirectoryCopy _copy;
     private Task _following = Task.CompletedTask;
     private TaskCompletionSource? _next; // completes when what is announced by now has been read
-    private volatile Task _caughtUp = Task.CompletedTask;
+    private volatile Task _announced = Task.CompletedTask; // the task of the last _next
+    private volatile Task _caughtUp = Task.CompletedTask; // the same, for NameWaitMax at most
     private CancellationTokenSource _giveWay = new(); // interrupts the readings of the whole directory
     private volatile bool _isBehind;
     private bool _isFollowing;
+    private bool _wasUnanswered; // too few witnesses have answered the last reading of announced changes
     private long _begun;
     private long _completed;
 
@@ -65,9 +67,6 @@ internal sealed class DirectoryFollower
 
     /// <summary>An admin's command spends at most this long at a time on the changes of other organisations.</summary>
     public TimeSpan OthersWaitMax { get; set; } = TimeSpan.FromMilliseconds(500);
-
-    /// <summary>Completes when the changes that are announced by now have been read, or after some seconds.</summary>
-    public Task CaughtUp => _caughtUp;
 
     public Signal Changed { get; } = new();
 
@@ -95,10 +94,23 @@ internal sealed class DirectoryFollower
             if (_next is null && announcer.IsDue)
             {
                 _next = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-                _caughtUp = Task.WhenAny(_next.Task, Task.Delay(NameWaitMax, _client.Time, _disposed));
+                _announced = _next.Task;
+                _caughtUp = Task.WhenAny(_announced, Task.Delay(NameWaitMax, _client.Time, _disposed));
             }
 
             (_following, _isFollowing) = (_isFollowing ? _following : Task.Run(FollowAsync, CancellationToken.None), true);
+        }
+    }
+
+    /// <summary>O13: waits until the changes that are announced by now have been read, however long that takes.</summary>
+    /// <remarks>It gives up only if the reading fails for want of a quorum, because topics can be read without one.</remarks>
+    public async Task CatchUpAsync(Func<bool> isWanted, CancellationToken cancellationToken)
+    {
+        Task announced = _announced;
+        while (isWanted() && (!announced.IsCompleted || MustReadAgain()))
+        {
+            Task pause = Task.Delay(ReadingPause, _client.Time, cancellationToken);
+            await (announced.IsCompleted ? pause : Task.WhenAny(announced, pause).Unwrap()).ConfigureAwait(false);
         }
     }
 
@@ -284,6 +296,17 @@ internal sealed class DirectoryFollower
         }
     }
 
+    /// <summary>Tells whether a reading has failed although a quorum is there, and a correct witness has announced a change.</summary>
+    private bool MustReadAgain()
+    {
+        lock (_gate)
+        {
+            CommitteeSize size = _client.Cluster.Committee.Size;
+            return _wasUnanswered && _announcers.Count >= size.Responsive
+                && _announcers.Values.Count(witness => witness.Digest is not null) >= size.OneCorrect;
+        }
+    }
+
     private string? PathOf(int era) =>
         _client.DataDirectory is { } folder ? DataFolders.DirectoryOf(folder, _client.Cluster.Committee.Cluster, era) : null;
 
@@ -305,6 +328,7 @@ internal sealed class DirectoryFollower
             {
                 foreach ((Announcer witness, Digest shown) in due)
                 {
+                    _wasUnanswered = reading.Exception?.InnerException is { } error && BftClient.IsUnanswered(error);
                     witness.OnRead(shown, wasUseful: _client.Cluster.Directory.Digest != before,
                         hasFailed: !reading.IsCompletedSuccessfully);
                 }
