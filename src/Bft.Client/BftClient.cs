@@ -362,9 +362,8 @@ public sealed class BftClient : IBftClient
 
     /// <summary>Repeats a call for as long as too few witnesses answer it, or take a topic's last batches.</summary>
     internal Task<T> UntilAnsweredAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken) =>
-        new Retry(Backoff.Answers, Time) { When = IsUnanswered }.RunAsync(call, cancellationToken);
-
-    internal static bool IsUnanswered(Exception error) => error is TooFewAnswersException { IsRefusal: false } or EndNotReachedException;
+        new Retry(Backoff.Answers, Time) { When = error => error is TooFewAnswersException { IsRefusal: false } or EndNotReachedException }
+            .RunAsync(call, cancellationToken);
 
     /// <summary>Makes a call that also ends, with <see cref="ObjectDisposedException"/>, when the client is disposed.</summary>
     internal async Task<T> UnlessDisposedAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)

@@ -83,6 +83,24 @@ public sealed class DefaultOrderTests : DirectoryCluster
 
     [Fact]
     [Trait("Category", "CI")]
+    public async Task O13_a_client_that_has_missed_a_change_reads_a_plain_topic_without_a_quorum()
+    {
+        await PrepareAsync();
+        await PublishAsync(_publishers[0], Ships, "plain");
+        BftClient reader = Cluster.Connect("listed");
+        await ReadAsync(reader, Ships, All);
+        BftClient late = await AddAsync("late@acme");
+        await ReadAsync(_publishers[1], Ships, All);
+        await Task.WhenAll(Cluster.StopWitnessAsync(2), Cluster.StopWitnessAsync(3));
+
+        await using Subscription all = await reader.SubscribeAsync(Ships, null, Token);
+
+        Assert.Equal("plain", (await all.FirstAsync(Token)).GetText());
+        Assert.Null(reader.Cluster.NameOf(late.Identity));
+    }
+
+    [Fact]
+    [Trait("Category", "CI")]
     public async Task O13_the_last_messages_are_counted_when_a_stall_is_over()
     {
         await PrepareAsync();

@@ -43,7 +43,7 @@ internal sealed class DirectoryFollower
     private CancellationTokenSource _giveWay = new(); // interrupts the readings of the whole directory
     private volatile bool _isBehind;
     private bool _isFollowing;
-    private bool _wasUnanswered; // too few witnesses have answered the last reading of announced changes
+    private bool _hasFailed; // the last reading of announced changes
     private long _begun;
     private long _completed;
 
@@ -85,6 +85,7 @@ internal sealed class DirectoryFollower
         lock (_gate)
         {
             Announcer announcer = _announcers[witness] = _announcers.GetValueOrDefault(witness) ?? new Announcer(_client.Time);
+            announcer.HeardMs = _client.Time.MonotonicMs;
             announcer.Digest = digest == _client.Cluster.Directory.Digest ? null : digest;
             if (announcer.Digest is null || _disposed.IsCancellationRequested)
             {
@@ -103,11 +104,11 @@ internal sealed class DirectoryFollower
     }
 
     /// <summary>O13: waits until the changes that are announced by now have been read, however long that takes.</summary>
-    /// <remarks>It gives up only if the reading fails for want of a quorum, because topics can be read without one.</remarks>
-    public async Task CatchUpAsync(Func<bool> isWanted, CancellationToken cancellationToken)
+    /// <remarks>It gives up only if no quorum has been heard since the reader began, because topics can be read without one.</remarks>
+    public async Task CatchUpAsync(long begunMs, Func<bool> isWanted, CancellationToken cancellationToken)
     {
         Task announced = _announced;
-        while (isWanted() && (!announced.IsCompleted || MustReadAgain()))
+        while (isWanted() && (!announced.IsCompleted || MustReadAgain(begunMs)))
         {
             Task pause = Task.Delay(ReadingPause, _client.Time, cancellationToken);
             await (announced.IsCompleted ? pause : Task.WhenAny(announced, pause).Unwrap()).ConfigureAwait(false);
@@ -297,12 +298,12 @@ internal sealed class DirectoryFollower
     }
 
     /// <summary>Tells whether a reading has failed although a quorum is there, and a correct witness has announced a change.</summary>
-    private bool MustReadAgain()
+    private bool MustReadAgain(long begunMs)
     {
         lock (_gate)
         {
             CommitteeSize size = _client.Cluster.Committee.Size;
-            return _wasUnanswered && _announcers.Count >= size.Responsive
+            return _hasFailed && _announcers.Values.Count(witness => witness.HeardMs >= begunMs) >= size.Responsive
                 && _announcers.Values.Count(witness => witness.Digest is not null) >= size.OneCorrect;
         }
     }
@@ -328,9 +329,8 @@ internal sealed class DirectoryFollower
             {
                 foreach ((Announcer witness, Digest shown) in due)
                 {
-                    _wasUnanswered = reading.Exception?.InnerException is { } error && BftClient.IsUnanswered(error);
-                    witness.OnRead(shown, wasUseful: _client.Cluster.Directory.Digest != before,
-                        hasFailed: !reading.IsCompletedSuccessfully);
+                    _hasFailed = !reading.IsCompletedSuccessfully;
+                    witness.OnRead(shown, wasUseful: _client.Cluster.Directory.Digest != before, _hasFailed);
                 }
             }
 
@@ -365,6 +365,9 @@ internal sealed class DirectoryFollower
 
         /// <summary>What the witness has announced and the client has not reached, if anything.</summary>
         public Digest? Digest { get; set; }
+
+        /// <summary>A witness announces at the start of each call.</summary>
+        public long HeardMs { get; set; }
 
         public bool IsDue => time.MonotonicMs >= _notBefore;
 
