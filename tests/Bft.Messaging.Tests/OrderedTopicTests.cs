@@ -179,19 +179,17 @@ public sealed class OrderedTopicTests : ClusterTest
     {
         await Cluster.Connect("admin@default").Directory.ChangeAsync(
             edit => edit.SetTopic(new DirectoryTopic(Ships, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(8) }), Limit);
-        OrderPosition old = await PlaceAsync(() => Alice.PutAsync(Ships, "eta", Text("old"), Limit));
+        await PlaceAsync(() => Alice.PutAsync(Ships, "eta", Text("old"), Limit));
         await PlaceAsync(() => Bob.PutAsync(Ships, "eta", Text("new"), Limit));
         await using LastValueTable live = await Carol.OpenTableAsync(Ships, Limit);
         Task<List<string>> watched = live.WatchAsync(Limit).Select(message => message.GetText()).ToListAsync(Limit).AsTask();
 
         for (int copies = 0; copies < 2; copies++)
         {
-            await Carol.ReadAsync(Ships, new() { From = StartFrom.Latest }, Limit).FirstAsync(message => message.GetText() == "new", Limit);
-
-            // A round copies a replaced value only if it has read the table just before the newer write.
-            await PlaceAsync(() => Alice.Publishers.PublishAsync(new(Ships), new Envelope { CopyOf = old }.Wrap(Text("old", "eta")), Limit));
+            await Carol.ReadAsync(Ships, new() { From = StartFrom.Latest }, Limit).FirstAsync(message => message.GetText() == "old", Limit);
             await using LastValueTable fresh = await Carol.OpenTableAsync(Ships, Limit);
             Assert.Equal(("new", "new"), (live.Get("eta")?.GetText(), fresh.Get("eta")?.GetText()));
+            Assert.Equal("old", live.Get(Alice.Client.Identity, "eta"u8)?.GetText());
         }
 
         // A watcher applies changes as they come, so a copy of the old value would bring that back.

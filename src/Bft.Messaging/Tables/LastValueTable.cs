@@ -189,7 +189,7 @@ public sealed class LastValueTable : IAsyncDisposable
             long nowMs = Advance();
             Writer? writer = WriterOf(publisher);
             return [.. _byVersion.Values.Where(entry => WriterOf(entry.Write.Publisher) == writer).Select(entry =>
-                (entry.Write, IsPresent(entry, nowMs) ? entry.Value.Message : entry.Value.Message.AsDeletion(), entry.Value.Place))];
+                (entry.Write, IsRemoved(entry, nowMs) ? entry.Value.Message.AsDeletion() : entry.Value.Message, entry.Value.Place))];
         }
     }
 
@@ -264,17 +264,18 @@ public sealed class LastValueTable : IAsyncDisposable
 
     private bool IsPresent(Written<Entry> entry, long nowMs) => !entry.Value.Message.Envelope.IsDelete && !IsReplaced(entry, nowMs);
 
-    /// <summary>Tells whether another publisher has a newer write of an entry's key, and that counts.</summary>
-    private bool IsReplaced(Written<Entry> entry, long nowMs)
-    {
-        if (!_isShared)
-        {
-            return false;
-        }
+    private bool IsReplaced(Written<Entry> entry, long nowMs) => _isShared && NewerRivalsOf(entry, nowMs).Any();
 
+    /// <summary>A value that is only replaced is not removed, because it may win again when the order ends.</summary>
+    private bool IsRemoved(Written<Entry> entry, long nowMs) =>
+        _isShared && NewerRivalsOf(entry, nowMs).Any(other => other.Value.Message.Envelope.IsDelete);
+
+    /// <summary>Returns the other publishers' last writes of an entry's key that outrank it.</summary>
+    private IEnumerable<Written<Entry>> NewerRivalsOf(Written<Entry> entry, long nowMs)
+    {
         string key = Convert.ToBase64String(entry.Value.Message.Key.Span);
         return _writers.Values.Select(writer => writer.Entries[key]).OfType<Written<Entry>>()
-            .Any(other => RankOf(other, nowMs).CompareTo(RankOf(entry, nowMs)) > 0);
+            .Where(other => RankOf(other, nowMs).CompareTo(RankOf(entry, nowMs)) > 0);
     }
 
     /// <summary>An order makes the publishers share their keys. That outlasts it, or its end would bring deleted values back.</summary>
@@ -303,7 +304,10 @@ public sealed class LastValueTable : IAsyncDisposable
         IEnumerable<Written<Entry>> newer = _version - version < _byVersion.Count
             ? Enumerable.Range(1, (int)(_version - version)).Select(step => _byVersion.GetValueOrDefault(version + step)).OfType<Written<Entry>>()
             : _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value);
-        return newer.Where(entry => !IsReplaced(entry, nowMs)).Select(entry => entry.Value.Message);
+
+        // A watcher applies changes as they come, so it gets the winner in place of a write that has lost.
+        return newer.Select(entry => _isShared ? NewerRivalsOf(entry, nowMs).MaxBy(other => RankOf(other, nowMs)) ?? entry : entry)
+            .Select(entry => entry.Value.Message).Distinct();
     }
 
     private async Task RunAsync(MessageBus bus, Topic topic, SubjectFilter? filter, Cursor head)
