@@ -262,17 +262,20 @@ public sealed class LastValueTable : IAsyncDisposable
     private (OrderPosition, (long, long, Incarnation, PublicKey, Sequence, int)) RankOf(Written<Entry> entry, long nowMs) =>
         (_isOrdered ? entry.Value.Place : default, entry.Write.RankAt(nowMs));
 
-    private bool IsPresent(Written<Entry> entry, long nowMs) => !entry.Value.Message.Envelope.IsDelete && !IsReplaced(entry, nowMs);
-
-    private bool IsReplaced(Written<Entry> entry, long nowMs) => _isShared && NewerRivalsOf(entry, nowMs).Any();
+    private bool IsPresent(Written<Entry> entry, long nowMs) => !entry.Value.Message.Envelope.IsDelete && !NewerRivalsOf(entry, nowMs).Any();
 
     /// <summary>A value that is only replaced is not removed, because it may win again when the order ends.</summary>
     private bool IsRemoved(Written<Entry> entry, long nowMs) =>
-        _isShared && NewerRivalsOf(entry, nowMs).Any(other => other.Value.Message.Envelope.IsDelete);
+        NewerRivalsOf(entry, nowMs).Any(other => other.Value.Message.Envelope.IsDelete);
 
-    /// <summary>Returns the other publishers' last writes of an entry's key that outrank it.</summary>
+    /// <summary>Returns the other publishers' last writes of an entry's key that outrank it, if the keys are shared.</summary>
     private IEnumerable<Written<Entry>> NewerRivalsOf(Written<Entry> entry, long nowMs)
     {
+        if (!_isShared)
+        {
+            return [];
+        }
+
         string key = Convert.ToBase64String(entry.Value.Message.Key.Span);
         return _writers.Values.Select(writer => writer.Entries[key]).OfType<Written<Entry>>()
             .Where(other => RankOf(other, nowMs).CompareTo(RankOf(entry, nowMs)) > 0);
@@ -306,7 +309,7 @@ public sealed class LastValueTable : IAsyncDisposable
             : _byVersion.Where(entry => entry.Key > version).Select(entry => entry.Value);
 
         // A watcher applies changes as they come, so it gets the winner in place of a write that has lost.
-        return newer.Select(entry => _isShared ? NewerRivalsOf(entry, nowMs).MaxBy(other => RankOf(other, nowMs)) ?? entry : entry)
+        return newer.Select(entry => NewerRivalsOf(entry, nowMs).MaxBy(other => RankOf(other, nowMs)) ?? entry)
             .Select(entry => entry.Value.Message).Distinct();
     }
 
