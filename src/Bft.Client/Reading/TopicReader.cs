@@ -72,8 +72,6 @@ internal sealed class TopicReader : IAsyncDisposable
     /// <summary>Is asked at the end, when no further batch is yielded. It returns the first message of the last one that nobody has seen.</summary>
     public Func<(StreamId Stream, CursorPosition Position)?>? OnClosing { get; set; }
 
-    private long BegunMs { get; init; }
-
     /// <summary>Returns a reader that knows its start. The client disposes it, unless the caller has.</summary>
     public static async Task<TopicReader> OpenAsync(BftClient client, Topic topic, SubscriptionOptions options, CancellationToken cancellationToken)
     {
@@ -89,10 +87,8 @@ internal sealed class TopicReader : IAsyncDisposable
                 : null;
             try
             {
-                long begunMs = client.Time.MonotonicMs;
                 SourceOpener opener = new(client, topic, options, cursor);
-                IDeliverySource source = await opener.OpenAsync(token).ConfigureAwait(false);
-                return new TopicReader(client, topic, options, cursor, opener, source) { BegunMs = begunMs };
+                return new TopicReader(client, topic, options, cursor, opener, await opener.OpenAsync(token).ConfigureAwait(false));
             }
             catch
             {
@@ -209,7 +205,7 @@ internal sealed class TopicReader : IAsyncDisposable
         // changes hold no reader up, or one busy admin could slow them all.
         if (!_hasYieldedBatch && _names is not null)
         {
-            await _names.CatchUpAsync(BegunMs, isWanted: () => !_isClosed, cancellationToken).ConfigureAwait(false);
+            await _names.CatchUpAsync(isWanted: () => !_isClosed, cancellationToken).ConfigureAwait(false);
         }
 
         return _opener.HasOrderChanged;

@@ -83,20 +83,24 @@ public sealed class DefaultOrderTests : DirectoryCluster
 
     [Fact]
     [Trait("Category", "CI")]
-    public async Task O13_a_client_that_has_missed_a_change_reads_a_plain_topic_without_a_quorum()
+    public async Task O13_a_reader_that_has_missed_a_change_waits_for_a_quorum_unless_it_ignores_the_order()
     {
         await PrepareAsync();
-        await PublishAsync(_publishers[0], Ships, "plain");
         BftClient reader = Cluster.Connect("listed");
-        await ReadAsync(reader, Ships, All);
-        BftClient late = await AddAsync("late@acme");
-        await ReadAsync(_publishers[1], Ships, All);
+        await reader.Directory.RefreshAsync(Token);
+        await using Ordering ordering = await OrderAsync();
+        await PlaceAsync(1);
         await Task.WhenAll(Cluster.StopWitnessAsync(2), Cluster.StopWitnessAsync(3));
 
         await using Subscription all = await reader.SubscribeAsync(Ships, null, Token);
+        Task<Delivery> first = all.FirstAsync(Token).AsTask();
+        await using Subscription unordered = await reader.SubscribeAsync(Ships, new() { IgnoreOrder = true }, Token);
+        Assert.Equal(_placed[0], (await unordered.FirstAsync(Token)).GetText());
+        Assert.Null(reader.Cluster.OrderOf(Topic));
+        await Task.Delay(TimeSpan.FromSeconds(2), Token);
+        await Task.WhenAll(Cluster.StartWitnessAsync(2, Token), Cluster.StartWitnessAsync(3, Token));
 
-        Assert.Equal("plain", (await all.FirstAsync(Token)).GetText());
-        Assert.Null(reader.Cluster.NameOf(late.Identity));
+        Assert.Equal(new OrderPosition(0), (await first).OrderPosition);
     }
 
     [Fact]

@@ -85,7 +85,6 @@ internal sealed class DirectoryFollower
         lock (_gate)
         {
             Announcer announcer = _announcers[witness] = _announcers.GetValueOrDefault(witness) ?? new Announcer(_client.Time);
-            announcer.HeardMs = _client.Time.MonotonicMs;
             announcer.Digest = digest == _client.Cluster.Directory.Digest ? null : digest;
             if (announcer.Digest is null || _disposed.IsCancellationRequested)
             {
@@ -104,11 +103,10 @@ internal sealed class DirectoryFollower
     }
 
     /// <summary>O13: waits until the changes that are announced by now have been read, however long that takes.</summary>
-    /// <remarks>It gives up only if no quorum has been heard since the reader began, because topics can be read without one.</remarks>
-    public async Task CatchUpAsync(long begunMs, Func<bool> isWanted, CancellationToken cancellationToken)
+    public async Task CatchUpAsync(Func<bool> isWanted, CancellationToken cancellationToken)
     {
         Task announced = _announced;
-        while (isWanted() && (!announced.IsCompleted || MustReadAgain(begunMs)))
+        while (isWanted() && (!announced.IsCompleted || MustReadAgain()))
         {
             Task pause = Task.Delay(ReadingPause, _client.Time, cancellationToken);
             await (announced.IsCompleted ? pause : Task.WhenAny(announced, pause).Unwrap()).ConfigureAwait(false);
@@ -297,14 +295,13 @@ internal sealed class DirectoryFollower
         }
     }
 
-    /// <summary>Tells whether a reading has failed although a quorum is there, and a correct witness has announced a change.</summary>
-    private bool MustReadAgain(long begunMs)
+    /// <summary>Tells whether a correct witness has announced a change, and the reading of it has failed.</summary>
+    private bool MustReadAgain()
     {
         lock (_gate)
         {
-            CommitteeSize size = _client.Cluster.Committee.Size;
-            return _hasFailed && _announcers.Values.Count(witness => witness.HeardMs >= begunMs) >= size.Responsive
-                && _announcers.Values.Count(witness => witness.Digest is not null) >= size.OneCorrect;
+            return _hasFailed
+                && _announcers.Values.Count(witness => witness.Digest is not null) >= _client.Cluster.Committee.Size.OneCorrect;
         }
     }
 
@@ -365,9 +362,6 @@ internal sealed class DirectoryFollower
 
         /// <summary>What the witness has announced and the client has not reached, if anything.</summary>
         public Digest? Digest { get; set; }
-
-        /// <summary>A witness announces at the start of each call.</summary>
-        public long HeardMs { get; set; }
 
         public bool IsDue => time.MonotonicMs >= _notBefore;
 
