@@ -25,7 +25,7 @@ public sealed class OrderJourneyTests(ITestOutputHelper output) : IAsyncLifetime
     public async Task O6_all_readers_and_an_export_agree_after_kills_and_a_change_of_committee()
     {
         await BeginAsync();
-        Task<int> load = LoadAsync(TimeSpan.FromMilliseconds(200));
+        Task<int> load = _cluster.Watch(LoadAsync(TimeSpan.FromMilliseconds(200)));
         ChildProcess[] readers = [Read(), Read(), Read()];
         Read(onLine: _ => _arrivals.Enqueue(Stopwatch.GetTimestamp()));
         await MoreArriveAsync(readers);
@@ -63,6 +63,11 @@ public sealed class OrderJourneyTests(ITestOutputHelper output) : IAsyncLifetime
             (long Memory, long Disk) peak = default;
             for (long began = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(began) < SoakTime / 4; await Task.Delay(2000))
             {
+                if (load.IsFaulted)
+                {
+                    await load;
+                }
+
                 peak.Memory = Math.Max(peak.Memory, _orderers.Values.Max(MemoryOf));
                 peak.Disk = Math.Max(peak.Disk, _orderers.Keys.Max(DiskOf));
             }
@@ -131,6 +136,11 @@ public sealed class OrderJourneyTests(ITestOutputHelper output) : IAsyncLifetime
         while (!_stops)
         {
             ChildProcess publisher = publishers[count % publishers.Length];
+            if (publisher.HasExited)
+            {
+                Assert.Fail($"A publisher has ended: {publisher}");
+            }
+
             await publisher.Input.WriteLineAsync($"line {count++}");
             await publisher.Input.FlushAsync();
             await Task.Delay(pause / publishers.Length);

@@ -29,14 +29,10 @@ internal static class FeedReader
         await File.WriteAllTextAsync(cluster.Folder.PathOf("feed.mjs"), Program);
     }
 
-    public static Received Start(ProcessCluster cluster, string topic, GatewayPorts[] gateways)
-    {
-        Received received = new();
+    public static ChildProcess Start(ProcessCluster cluster, string topic, GatewayPorts[] gateways, Received received) =>
         cluster.Start("node", ["feed.mjs", topic, .. gateways.Select(ports => $"http://127.0.0.1:{ports.Http}")], line =>
         {
             string[] parts = line.Split(' ', 2);
             received.Add(parts[0], parts[1]);
         });
-        return received;
-    }
 }

@@ -23,6 +23,7 @@ public sealed class OrderedReadersTests : IAsyncDisposable
     private readonly ProcessCluster _cluster = new(TimeSpan.FromMinutes(15));
     private readonly Dictionary<string, ChildProcess> _orderers = [];
     private readonly Dictionary<string, Received> _readers = [];
+    private readonly List<ChildProcess> _lasting = []; // never killed
     private readonly CancellationTokenSource _reading = new();
     private readonly GatewayPorts[] _ports = [.. FreePorts.Take(6).Chunk(3).Select(ports => new GatewayPorts(ports[0], ports[1], ports[2]))];
     private readonly int _dashboardPort = FreePorts.Take(1)[0];
@@ -46,11 +47,12 @@ public sealed class OrderedReadersTests : IAsyncDisposable
         await BeginAsync();
         ChildProcess active = StartGateway(0);
         await active.Ready;
-        await StartGateway(1).SaysAsync("Waiting as a standby");
+        _lasting.Add(StartGateway(1));
+        await _lasting[0].SaysAsync("Waiting as a standby");
         MessageBus bus = _cluster.Connect("client").CreateBus();
         await using LastValueTable table = await bus.OpenTableAsync(Topic, _cluster.Timeout);
         Task reading = await StartReadersAsync(bus);
-        Task load = Task.WhenAll(Publishers.Select(PublishAsync));
+        Task load = Task.WhenAll(Publishers.Select(name => _cluster.Watch(PublishAsync(name))));
 
         for (int kills = 0; kills < 10; kills++)
         {
@@ -66,13 +68,15 @@ public sealed class OrderedReadersTests : IAsyncDisposable
                 _ => Task.CompletedTask,
             });
             int due = _readers["library"].Lines.Length + 10;
-            await _cluster.UntilAsync("all readers go on", () => _readers.Values.All(reader => reader.Lines.Length >= due), []);
+            await _cluster.UntilAsync("all readers go on", () => _readers.Values.All(reader => reader.Lines.Length >= due), _lasting);
         }
 
         _stops = true;
         await load;
         await _cluster.UntilAsync(
-            "all is read", () => Applied() >= _published && _readers.Values.All(reader => reader.Lines.Length >= _published), [StartProjection()]);
+            "all is read",
+            () => Applied() >= _published && _readers.Values.All(reader => reader.Lines.Length >= _published),
+            [StartProjection(), .. _lasting]);
 
         string[] order = _readers["library"].Lines;
         Assert.Equal(_published, order.Select(line => line.Split(' ')[1]).Distinct().Count());
@@ -109,19 +113,21 @@ public sealed class OrderedReadersTests : IAsyncDisposable
         _readers["HTTP"] = clients.Http;
         _readers["MQTT"] = clients.Mqtt;
         _readers["AMQP"] = clients.Amqp;
-        _readers["JavaScript"] = FeedReader.Start(_cluster, Topic, _ports);
+        _readers["JavaScript"] = new Received();
+        _lasting.Add(FeedReader.Start(_cluster, Topic, _ports, _readers["JavaScript"]));
         _cluster.Start(Programs.Bft, ["dashboard", "--identity", "client", "--port", $"{_dashboardPort}"]);
         Received library = _readers["library"] = new Received();
         Received messages = _readers["bus"] = new Received();
         Received command = _readers["command"] = new Received();
-        _cluster.Start(Programs.Bft, ["subscribe", Topic, "--identity", "terminal", "--json"], line =>
+        ChildProcess subscriber = _cluster.Start(Programs.Bft, ["subscribe", Topic, "--identity", "terminal", "--json"], line =>
         {
             foreach (System.Text.Json.JsonElement message in new[] { line }.Events("message"))
             {
                 command.Add(message.Text("orderPosition"), message.Text("payload")!);
             }
         });
-        Task reading = Task.WhenAll(clients.RunAsync(_reading.Token), SubscribeAsync(), ReadAsync());
+        _lasting.Add(subscriber);
+        Task reading = Task.WhenAll(((Task[])[clients.RunAsync(_reading.Token), SubscribeAsync(), ReadAsync()]).Select(_cluster.Watch));
         await _cluster.UntilAsync("the gateway's clients have subscribed", () => clients.AreSubscribed, []);
         return reading;
 

@@ -16,6 +16,7 @@ public sealed class ProcessCluster(TimeSpan timeout, string? root = null) : IAsy
 
     private readonly CancellationTokenSource _timeout = new(timeout);
     private readonly List<ChildProcess> _started = [];
+    private readonly List<Task> _watched = [];
     private readonly List<SmallDisk> _disks = [];
     private readonly ChildProcess?[] _witnesses = new ChildProcess?[Count];
     private readonly string?[] _data = new string?[Count];
@@ -158,6 +159,14 @@ public sealed class ProcessCluster(TimeSpan timeout, string? root = null) : IAsy
         return await serving;
     }
 
+    /// <summary>Makes every later <see cref="UntilAsync"/> fail as soon as a task of the test has failed.</summary>
+    public T Watch<T>(T work)
+        where T : Task
+    {
+        _watched.Add(work);
+        return work;
+    }
+
     /// <summary>Waits for a condition. Fails, with the processes' output, when one of them ends or time runs out.</summary>
     public async Task UntilAsync(string what, Func<bool> condition, IEnumerable<ChildProcess> running)
     {
@@ -166,6 +175,11 @@ public sealed class ProcessCluster(TimeSpan timeout, string? root = null) : IAsy
             if (running.FirstOrDefault(process => process.HasExited) is { } ended)
             {
                 Assert.Fail($"A process ended while the test waited until {what}: {ended}");
+            }
+
+            if (_watched.Find(work => work.IsFaulted) is { } failed)
+            {
+                Assert.Fail($"A task failed while the test waited until {what}: {failed.Exception}\n{string.Join("\n\n", _started)}");
             }
 
             if (Timeout.IsCancellationRequested)
