@@ -55,7 +55,7 @@ internal static class FrameCodec
         FieldReader reader = new(message);
         while (reader.Next())
         {
-            if (!reader.IsBytes(out int field, out ReadOnlySequence<byte> value) || field > (int)FrameKind.Directory)
+            if (!reader.IsBytes(out int field, out ReadOnlySequence<byte> value) || field > (int)FrameKind.Relay)
             {
                 continue;
             }
@@ -102,6 +102,10 @@ internal static class FrameCodec
         FrameKind.Grant => GrantFrame.Read(content),
         FrameKind.Purge => PurgeFrame.Read(content),
         FrameKind.Directory => DirectoryFrame.Read(content),
+        FrameKind.Join => JoinFrame.Read(content),
+        FrameKind.Bid => BidFrame.Read(content),
+        FrameKind.Seat => SeatFrame.Read(content),
+        FrameKind.Relay => RelayFrame.Read(content),
         FrameKind.None or _ => EmptyFrame.Instance,
     };
 

@@ -42,6 +42,9 @@ internal static class FrameLimits
     /// <summary>The most certified ranges that a query can ask for.</summary>
     public const int LastRangesMax = KiB * KiB;
 
+    /// <summary>The most bytes that one frame of a tunnel carries.</summary>
+    public const int RelayBytesMax = 2 * KiB * KiB;
+
     /// <summary>Most peers in one status.</summary>
     public const int StatusPeersMax = CommitteeSize.Max;
 

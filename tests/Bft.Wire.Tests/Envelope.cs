@@ -24,6 +24,8 @@ internal sealed record Envelope(string Name, Type Frames, MessageDescriptor Desc
         Of<IStatusReply>(StatusReply.Descriptor),
         Of<IListRequest>(ListRequest.Descriptor),
         Of<IListReply>(ListReply.Descriptor),
+        Of<ITunnelRequest>(TunnelRequest.Descriptor),
+        Of<ITunnelReply>(TunnelReply.Descriptor),
         Of<IExchangeRequest>(ExchangeRequest.Descriptor),
         Of<IExchangeReply>(ExchangeReply.Descriptor),
     ];

@@ -133,6 +133,10 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
                 Last = true,
                 MoreTopics = true,
             }),
+        new("join", new JoinFrame(new Topic("group/a"), new Topic("b")), 29, new V1.Join { Group = "group/a", Jobs = "b" }),
+        new("bid", new BidFrame(5, 7), 30, new V1.Bid { Term = 5, Rank = 7 }),
+        new("seat", new SeatFrame(5, IsYours: true, IsOffered: true), 31, new V1.Seat { Term = 5, Yours = true, Offered = true }),
+        new("relay", new RelayFrame(3, Bytes(4, 7)), 32, new V1.Relay { Caller = 3, Payload = Of(4, 7) }),
         new("status", Status(), 20, GeneratedStatus()),
         new("info", new InfoFrame(new ClusterId(new Digest(Bytes(32, 8))), new WitnessIndex(3), Key, new Epoch(7), "bft 0.1.0", ClusterLimits.Default), 21, new V1.Info
         {

@@ -16,12 +16,12 @@ internal static class CallRights
     /// <param name="call">Serves the call until its token fires.</param>
     /// <param name="time">The clock.</param>
     /// <param name="cancellationToken">The call is over.</param>
-    /// <param name="topic">A topic that the caller must be allowed to read.</param>
+    /// <param name="whyNot">Returns why the caller lacks a further right that the call needs, or null.</param>
     /// <param name="onChange">Is called at the start, and after the changes that the call survives.</param>
     /// <exception cref="RpcException">The caller has lost its right.</exception>
     public static async Task RunAsync(
         NodeIdentity identity, AuthenticatedCaller caller, Func<CancellationToken, Task> call, TimeProvider time,
-        CancellationToken cancellationToken, Topic? topic = null, Action? onChange = null)
+        CancellationToken cancellationToken, Func<ClusterFile, string?>? whyNot = null, Action? onChange = null)
     {
         if (identity.Cluster.Ownership.Organisations.Count == 0 && !identity.Cluster.Directory.IsUsed)
         {
@@ -36,7 +36,7 @@ internal static class CallRights
         while (!serving.IsCompleted)
         {
             Task changed = identity.DirectoryChanged.Next;
-            if (caller.Peer is null && WhyNot(identity.Cluster, caller.Client, topic) is { } reason)
+            if (caller.Peer is null && WhyNot(identity.Cluster, caller.Client, whyNot) is { } reason)
             {
                 await over.CancelAsync();
                 await serving.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -70,8 +70,9 @@ internal static class CallRights
             ? $"The key {key} is not listed under clients in this witness's cluster.yaml, or in the directory."
         : $"The key {key} is not listed under clients in this witness's cluster.yaml.";
 
-    private static string? WhyNot(ClusterFile cluster, PublicKey key, Topic? topic) =>
-        cluster.ClientOf(key) is null ? WhyUnknown(cluster, key)
-        : topic is { } read && !cluster.MayRead(read, key) ? "The topic's policy no longer allows this client to read."
-        : null;
+    public static string? WhyNoReader(ClusterFile cluster, Topic topic, PublicKey key) =>
+        cluster.MayRead(topic, key) ? null : "The topic's policy no longer allows this client to read.";
+
+    private static string? WhyNot(ClusterFile cluster, PublicKey key, Func<ClusterFile, string?>? whyNot) =>
+        cluster.ClientOf(key) is null ? WhyUnknown(cluster, key) : whyNot?.Invoke(cluster);
 }

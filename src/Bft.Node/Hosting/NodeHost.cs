@@ -184,6 +184,7 @@ internal static class NodeHost
         StorageClock clock = new(new ClockHost(FileDisk.At(options.DataDirectory), time), () => journal.ClockMs);
         ListCall listings = new(new Catalog(store, clock), store, quotas.Consumers, mailbox, options.Edge.MessageTimeout, time);
         Sessions sessions = new(identity, options.Edge, limiter);
+        OpenTunnels tunnels = new(time);
         await using WebApplication app = GrpcServer.Build(
             identity,
             options.Edge,
@@ -193,6 +194,7 @@ internal static class NodeHost
                 IsServingReaders = () => driver.IsServingReaders,
                 MayServe = driver.MayServe,
                 Keeper = keeper,
+                Tunnels = tunnels,
                 Quotas = quotas,
                 Space = space,
                 StoreBytes = () => tiering?.BytesRead ?? 0,
@@ -212,6 +214,7 @@ internal static class NodeHost
             offers.RunAsync(mailbox, lifetime.Stopping),
             peers.RunAsync(lifetime.Stopping),
             lifetime.EverySecondAsync(limiter.Sweep),
+            lifetime.EverySecondAsync(_ => tunnels.OnTick()),
             lifetime.EverySecondAsync(_ =>
             {
                 if (watch?.HasChanged() == true)

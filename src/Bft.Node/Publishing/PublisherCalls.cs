@@ -35,7 +35,8 @@ internal sealed class PublisherCalls(EdgeLimits limits, TimeProvider time)
     }
 
     /// <summary>For a call that begins.</summary>
-    public Outbox<IPublishReply> NewOutbox(PublicKey publisher) =>
+    public Outbox<T> NewOutbox<T>(PublicKey publisher)
+        where T : class, IFrame =>
         new(limits.OutboxBytesMax, time, _totals.GetOrAdd(publisher, static (_, bytesMax) => new OutboxTotal(bytesMax), limits.OutboxBytesPerIdentityMax))
         {
             TipInterval = TimeSpan.FromMilliseconds(50),

@@ -15,6 +15,7 @@ internal static class FrameBytes
         CertifiedFrame certified => Of(certified),
         StandingFrame standing => Of(standing),
         CommitteeFrame committee => Overhead + committee.Message.Length + committee.Extension.Length,
+        RelayFrame relay => Overhead + relay.Payload.Length,
         _ => Overhead,
     };
 

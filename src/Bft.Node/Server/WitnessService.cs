@@ -45,6 +45,8 @@ internal sealed class WitnessService(
 
     public required DirectoryKeeper Keeper { get; init; }
 
+    public OpenTunnels Tunnels { get; init; } = new(time);
+
     public DiskQuotas? Quotas { get; init; }
 
     public DiskSpace? Space { get; init; }
@@ -145,6 +147,10 @@ internal sealed class WitnessService(
             },
             context.CancellationToken);
 
+    public override Task Tunnel(
+        IAsyncStreamReader<ITunnelRequest> requestStream, IServerStreamWriter<ITunnelReply> responseStream, ServerCallContext context) =>
+        lifetime.RunCallAsync(over => TunnelAsync(requestStream, responseStream, context, over), context.CancellationToken);
+
     /// <summary>E10: before the take-over is complete, this witness's list of tips could hide certified batches.</summary>
     private async Task AwaitTakeOverAsync(CancellationToken cancellationToken)
     {
@@ -172,8 +178,7 @@ internal sealed class WitnessService(
         context.GetHttpContext().Response.Headers[WitnessClient.CarriedCertificatesHeader] = "1";
         AuthenticatedCaller session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
         ThrowIfNoMember();
-        Outbox<IPublishReply> outbox = publishers.NewOutbox(session.Client);
-        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, outbox.Over.Token);
+        Outbox<IPublishReply> outbox = publishers.NewOutbox<IPublishReply>(session.Client);
         PublishValidator validator = new(
             identity.WithoutDirectory(), store, _batches, RememberedSignatures.Instance, session.Client, writeBacks, outbox.Post)
         {
@@ -188,10 +193,80 @@ internal sealed class WitnessService(
         PublishCall call = new(session, identity.Committee, admissions, validator, core, outbox, waiting);
         validator.AckFilter.IsListening = !context.GetHttpContext().Request.Headers.ContainsKey(WitnessClient.NotListeningHeader);
         publishers.Add(session.Client, outbox, validator.AckFilter);
-        Task writing = outbox.WriteAllAsync(Bounded(replies, session, context), new HeartbeatFrame(), limits.PublisherHeartbeatInterval);
+        await ServeAsync(outbox, Bounded(replies, session, context), ReadInTurnAsync, cancellationToken);
+
+        async Task ReadInTurnAsync(CancellationToken over)
+        {
+            try
+            {
+                await _publishing.RunAsync(session.Client, () => ReadAsync(over)).WaitAsync(over);
+            }
+            finally
+            {
+                publishers.Remove(session.Client, outbox);
+                validator.OnClosed();
+            }
+        }
+
+        async Task ReadAsync(CancellationToken over)
+        {
+            await CallRights.RunAsync(identity, session, allowed => call.ReadAllAsync(requests, allowed), time, over, onChange: Announcer(outbox));
+
+            // The client closed its side; the answers to what it sent last come from the core, and some only after a flush.
+            await Task.Delay(LastAnswersTime, time, over);
+        }
+    }
+
+    private async Task TunnelAsync(
+        IAsyncStreamReader<ITunnelRequest> requests, IServerStreamWriter<ITunnelReply> replies, ServerCallContext context,
+        CancellationToken cancellationToken)
+    {
+        AuthenticatedCaller session = await sessions.OpenAsync(requests, replies, isForPeers: false, context, cancellationToken);
+        ThrowIfNoMember();
+        if (!await requests.MoveNext(cancellationToken) || requests.Current is not JoinFrame join)
+        {
+            throw new RpcException(new Status(StatusCode.InvalidArgument, "The first message after the hello must be a join."));
+        }
+
+        if (WhyRefused(identity.Cluster) is { } why)
+        {
+            throw new RpcException(new Status(StatusCode.PermissionDenied, why));
+        }
+
+        Outbox<ITunnelReply> outbox = publishers.NewOutbox<ITunnelReply>(session.Client);
+        await ServeAsync(outbox, Bounded(replies, session, context), over => _reading.RunAsync(session.Client, () => ReadAsync(over)), cancellationToken);
+
+        Task ReadAsync(CancellationToken over) => CallRights.RunAsync(
+            identity, session, allowed => Tunnels.ServeAsync(join, requests, outbox, allowed), time, over, WhyRefused, Announcer(outbox));
+
+        string? WhyRefused(ClusterFile cluster) => OpenTunnels.WhyRefused(cluster, join, session.Client);
+    }
+
+    /// <summary>D9: returns what tells a call of the directory, unless it has heard of the present one.</summary>
+    private Action Announcer<T>(Outbox<T> outbox)
+        where T : class, IFrame
+    {
+        Digest told = default;
+        return () =>
+        {
+            if (identity.Cluster.Directory.Digest is var now && now != told)
+            {
+                told = now;
+                outbox.Post((T)(object)new DirectoryFrame(now), FrameBytes.Overhead);
+            }
+        };
+    }
+
+    /// <summary>Writes a call's outbox until the reading of its requests ends, or too much is waiting.</summary>
+    private async Task ServeAsync<T>(
+        Outbox<T> outbox, IServerStreamWriter<T> replies, Func<CancellationToken, Task> read, CancellationToken cancellationToken)
+        where T : class, IFrame
+    {
+        using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, outbox.Over.Token);
+        Task writing = outbox.WriteAllAsync(replies, (T)(object)new HeartbeatFrame(), limits.PublisherHeartbeatInterval);
         try
         {
-            await await Task.WhenAny(_publishing.RunAsync(session.Client, ReadAsync), writing);
+            await await Task.WhenAny(read(over.Token), writing);
         }
         catch (OperationCanceledException) when (outbox.Over.IsCancellationRequested)
         {
@@ -201,30 +276,13 @@ internal sealed class WitnessService(
         }
         finally
         {
-            publishers.Remove(session.Client, outbox);
-            validator.OnClosed();
+            await over.CancelAsync();
             outbox.Close();
 
             // A client that reads nothing holds what is on its way to it.
             outbox.Over.CancelAfter(limits.HelloTimeout);
             await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             outbox.Over.Dispose(); // or its timer keeps all of the call until it rings
-        }
-
-        async Task ReadAsync()
-        {
-            Digest told = default;
-            await CallRights.RunAsync(
-                identity, session, allowed => call.ReadAllAsync(requests, allowed), time, over.Token, onChange: () =>
-            {
-                if (identity.Cluster.Directory.Digest is var now && now != told)
-                {
-                    outbox.Post(new DirectoryFrame(told = now), FrameBytes.Overhead);
-                }
-            });
-
-            // The client closed its side; the answers to what it sent last come from the core, and some only after a flush.
-            await Task.Delay(LastAnswersTime, time, over.Token);
         }
     }
 
@@ -273,7 +331,7 @@ internal sealed class WitnessService(
             SubscribeCall subscription = new(feed, watch.Signal, limits.HeartbeatInterval, writer, time);
             await CallRights.RunAsync(
                 identity, session, allowed => subscription.RunAsync(cancellationToken, allowed), time, cancellationToken,
-                start.Topic, watch.Signal.Set);
+                cluster => CallRights.WhyNoReader(cluster, start.Topic, session.Client), watch.Signal.Set);
         }
         catch (StoreDamageException failure)
         {

@@ -43,5 +43,7 @@ internal static class StatementTag
 
     internal static ReadOnlySpan<byte> OrderRecord => "bft.orderrecord\u0001"u8;
 
+    internal static ReadOnlySpan<byte> Group => "bft.group\0\0\0\0\0\0\u0001"u8;
+
     internal static ReadOnlySpan<byte> Name => "bft.name\0\0\0\0\0\0\0\u0001"u8;
 }

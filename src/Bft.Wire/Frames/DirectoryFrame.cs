@@ -10,7 +10,7 @@ namespace Bft.Wire.Frames;
 /// <param name="Digest">Differs whenever the directory does. It is zero for a directory without records. D9 has its use in a question.</param>
 /// <param name="Message">The bytes of the question or the answer.</param>
 internal sealed record DirectoryFrame(Digest Digest, ReadOnlyMemory<byte> Message = default)
-    : IPublishReply, ISubscribeReply, IStatusRequest, IStatusReply
+    : IPublishReply, ISubscribeReply, IStatusRequest, IStatusReply, ITunnelReply
 {
     private const int LengthMax = 1024 * 1024;
 

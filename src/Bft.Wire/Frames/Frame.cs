@@ -71,10 +71,16 @@ internal interface IListRequest : IFrame;
 /// <summary>What a list call gets: <see cref="ChallengeFrame"/>, <see cref="WelcomeFrame"/>, <see cref="ListingFrame"/>.</summary>
 internal interface IListReply : IFrame;
 
+/// <summary>What a group's member sends: <see cref="HelloFrame"/>, <see cref="JoinFrame"/>, <see cref="BidFrame"/>, <see cref="RelayFrame"/>.</summary>
+internal interface ITunnelRequest : IFrame;
+
+/// <summary>What it gets after the welcome: <see cref="SeatFrame"/>, <see cref="RelayFrame"/>, <see cref="DirectoryFrame"/>, heartbeats.</summary>
+internal interface ITunnelReply : IFrame;
+
 /// <summary>The message had no frame that this version knows, or none that belongs there: ignore it. Written, it is an empty message.</summary>
 internal sealed record EmptyFrame
     : IInfoRequest, IInfoReply, IPublishRequest, IPublishReply, ISubscribeRequest, ISubscribeReply, IFetchRequest, IFetchReply, IEvidenceRequest, IEvidenceReply,
-      IStatusRequest, IStatusReply, IExchangeRequest, IExchangeReply, IListRequest, IListReply
+      IStatusRequest, IStatusReply, IExchangeRequest, IExchangeReply, IListRequest, IListReply, ITunnelRequest, ITunnelReply
 {
     private EmptyFrame()
     {
@@ -93,7 +99,7 @@ internal sealed record EmptyFrame
 /// <param name="Reason">Why.</param>
 internal sealed record MalformedFrame(RejectReason Reason)
     : IInfoRequest, IInfoReply, IPublishRequest, IPublishReply, ISubscribeRequest, ISubscribeReply, IFetchRequest, IFetchReply, IEvidenceRequest, IEvidenceReply,
-      IStatusRequest, IStatusReply, IExchangeRequest, IExchangeReply, IListRequest, IListReply
+      IStatusRequest, IStatusReply, IExchangeRequest, IExchangeReply, IListRequest, IListReply, ITunnelRequest, ITunnelReply
 {
     /// <summary>What is wrong and where to read how it should be, for whoever wrote the sender.</summary>
     public string Sentence => Reason == RejectReason.OverLimit ? "The message exceeds the size limit."
@@ -141,4 +147,8 @@ internal enum FrameKind
     Grant = 26,
     Purge = 27,
     Directory = 28,
+    Join = 29,
+    Bid = 30,
+    Seat = 31,
+    Relay = 32,
 }

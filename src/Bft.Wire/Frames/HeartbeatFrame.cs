@@ -8,7 +8,7 @@ namespace Bft.Wire.Frames;
 /// <param name="TipsDigest">Over the stored tips that the call has shown or should have shown, so that a hidden stream shows (R4, W8). Null when it is not told.</param>
 /// <param name="OffendersDigest">In an exchange: over the keys that the sender has evidence about (W8, W10). Null when it is not told.</param>
 internal sealed record HeartbeatFrame(Digest? TipsDigest = null, Digest? OffendersDigest = null)
-    : IPublishReply, ISubscribeReply, IExchangeRequest, IFetchReply
+    : IPublishReply, ISubscribeReply, IExchangeRequest, IFetchReply, ITunnelReply
 {
     /// <summary>A witness that waits for its object store says so at this interval.</summary>
     internal const int StoreWaitMs = 250;

@@ -10,7 +10,7 @@ namespace Bft.Wire.Frames;
 /// <param name="Client">Who the client is.</param>
 /// <param name="Signature">Over the <see cref="Bft.Protocol.Verification.HelloStatement"/> with the nonce of the challenge.</param>
 internal sealed record HelloFrame(PublicKey Client, Signature Signature)
-    : IPublishRequest, ISubscribeRequest, IFetchRequest, IEvidenceRequest, IStatusRequest, IListRequest, IExchangeRequest
+    : IPublishRequest, ISubscribeRequest, IFetchRequest, IEvidenceRequest, IStatusRequest, IListRequest, IExchangeRequest, ITunnelRequest
 {
     /// <summary>The newest epoch that the caller knows.</summary>
     public Epoch Epoch { get; init; }
@@ -47,7 +47,8 @@ internal sealed record HelloFrame(PublicKey Client, Signature Signature)
 
 /// <summary>The server's first message on each duplex call.</summary>
 /// <param name="Nonce">32 random bytes, for this call only.</param>
-internal sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IListReply, IExchangeReply
+internal sealed record ChallengeFrame(Digest Nonce)
+    : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IListReply, IExchangeReply, ITunnelReply
 {
     /// <summary>The witness's cluster id, which only serves to explain a mismatch.</summary>
     public ClusterId? Cluster { get; init; }
@@ -90,7 +91,7 @@ internal sealed record ChallengeFrame(Digest Nonce) : IPublishReply, ISubscribeR
 }
 
 /// <summary>The session is open.</summary>
-internal sealed record WelcomeFrame : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IListReply, IExchangeReply
+internal sealed record WelcomeFrame : IPublishReply, ISubscribeReply, IFetchReply, IEvidenceReply, IStatusReply, IListReply, IExchangeReply, ITunnelReply
 {
     private WelcomeFrame()
     {

@@ -61,5 +61,8 @@ internal sealed class WitnessClient : ClientBase<WitnessClient>
     internal AsyncDuplexStreamingCall<IStatusRequest, IStatusReply> Directory(CallOptions options) =>
         CallInvoker.AsyncDuplexStreamingCall(WitnessMethods.Directory, null, options);
 
+    public AsyncDuplexStreamingCall<ITunnelRequest, ITunnelReply> Tunnel(CallOptions options) =>
+        CallInvoker.AsyncDuplexStreamingCall(WitnessMethods.Tunnel, null, options);
+
     protected override WitnessClient NewInstance(ClientBaseConfiguration configuration) => new(configuration);
 }

@@ -27,6 +27,8 @@ internal static class WitnessMethods
     public static readonly Method<IStatusRequest, IStatusReply> Directory =
         Duplex<IStatusRequest, IStatusReply>(nameof(Directory));
 
+    public static readonly Method<ITunnelRequest, ITunnelReply> Tunnel = Duplex<ITunnelRequest, ITunnelReply>(nameof(Tunnel));
+
     private static Method<TRequest, TReply> Duplex<TRequest, TReply>(string name)
         where TRequest : class, IFrame
         where TReply : class, IFrame =>

@@ -37,6 +37,10 @@ internal abstract class WitnessServiceBase
         IServerStreamWriter<IStatusReply> responseStream, ServerCallContext context) =>
         throw new RpcException(new Grpc.Core.Status(StatusCode.Unimplemented, "This witness has no directory."));
 
+    public virtual Task Tunnel(
+        IAsyncStreamReader<ITunnelRequest> requestStream, IServerStreamWriter<ITunnelReply> responseStream, ServerCallContext context) =>
+        throw new RpcException(new Grpc.Core.Status(StatusCode.Unimplemented, "This witness has no tunnels."));
+
     /// <summary>Lists the calls for a server, which passes null where it makes an instance for each call.</summary>
     public static void BindService(ServiceBinderBase binder, WitnessServiceBase? service)
     {
@@ -51,5 +55,6 @@ internal abstract class WitnessServiceBase
         binder.AddMethod(WitnessMethods.Committee, service is null ? null : new DuplexStreamingServerMethod<IStatusRequest, IStatusReply>(service.Committee));
         binder.AddMethod(WitnessMethods.Directory,
             service is null ? null : new DuplexStreamingServerMethod<IStatusRequest, IStatusReply>(service.Directory));
+        binder.AddMethod(WitnessMethods.Tunnel, service is null ? null : new DuplexStreamingServerMethod<ITunnelRequest, ITunnelReply>(service.Tunnel));
     }
 }

@@ -34,7 +34,7 @@ public sealed class PublisherCallsTests : IDisposable
         {
             AckFilter ackFilter = new();
             ackFilter.Add(new Slot(_stream.Id, new Sequence(spokenOf)));
-            Outbox<IPublishReply> outbox = _calls.NewOutbox(publisher);
+            Outbox<IPublishReply> outbox = _calls.NewOutbox<IPublishReply>(publisher);
             _calls.Add(publisher, outbox, ackFilter);
             return outbox;
         }
@@ -44,7 +44,7 @@ public sealed class PublisherCallsTests : IDisposable
     [Fact]
     public void Calls_of_one_key_hold_only_so_much_together_and_the_small_ones_stay()
     {
-        Outbox<IPublishReply>[] unread = [.. Enumerable.Range(0, 10).Select(_ => _calls.NewOutbox(_publisher))];
+        Outbox<IPublishReply>[] unread = [.. Enumerable.Range(0, 10).Select(_ => _calls.NewOutbox<IPublishReply>(_publisher))];
         foreach (Outbox<IPublishReply> outbox in unread)
         {
             outbox.Post(new HeartbeatFrame(), bytes: 60_000);
@@ -54,7 +54,7 @@ public sealed class PublisherCallsTests : IDisposable
         Assert.Equal([true, .. Enumerable.Repeat(false, 9)], unread.Select(outbox => outbox.Over.IsCancellationRequested));
 
         Array.ForEach(unread, outbox => outbox.Close());
-        Outbox<IPublishReply> next = _calls.NewOutbox(_publisher);
+        Outbox<IPublishReply> next = _calls.NewOutbox<IPublishReply>(_publisher);
         next.Post(new HeartbeatFrame(), bytes: 200_000);
         Assert.False(next.Over.IsCancellationRequested);
         next.Post(new HeartbeatFrame(), bytes: 1);

@@ -35,7 +35,7 @@ public sealed class SharedBuffersTests
     public void D8_the_outboxes_of_many_keys_hold_one_share()
     {
         PublisherCalls calls = new(EdgeLimits.Default, TimeProvider.System) { Replies = _limit };
-        Outbox<IPublishReply>[] outboxes = [.. Greedy.Append(Acme).Select(calls.NewOutbox)];
+        Outbox<IPublishReply>[] outboxes = [.. Greedy.Append(Acme).Select(calls.NewOutbox<IPublishReply>)];
         foreach (Outbox<IPublishReply> outbox in outboxes)
         {
             outbox.Post(new HeartbeatFrame(), MiB);
