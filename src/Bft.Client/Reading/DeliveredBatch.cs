@@ -20,6 +20,7 @@ public sealed class DeliveredBatch
     private readonly ClusterLimits _limits;
     private readonly int[]? _selected; // the positions that match the filter; null without one
     private readonly SubjectFilter? _filter;
+    private readonly IReadOnlyList<ProvenMessage>? _proven; // those of a receipt, in the order of _selected
     private DecodedMessage[][]? _blocks; // made when first needed, which a loop over single messages never does
     private DecodedMessage[]? _joined;
 
@@ -47,14 +48,7 @@ public sealed class DeliveredBatch
         _range = receipt.Range!;
         _limits = limits;
         _selected = [.. receipt.Messages.Select(message => message.Position)];
-        DecodedMessage[] messages = new DecodedMessage[Count];
-        Array.Fill(messages, new DecodedMessage(default, DecodeError.NotSelected));
-        foreach (ProvenMessage message in receipt.Messages)
-        {
-            messages[message.Position] = message.Content;
-        }
-
-        _blocks = BlocksOf(messages);
+        _proven = receipt.Messages;
         FirstPosition = NextSelected(0);
     }
 
@@ -122,7 +116,10 @@ public sealed class DeliveredBatch
 
     internal long Cost { get; }
 
-    private DecodedMessage[][] Blocks => _blocks ??= Decode();
+    /// <summary>What the body's table says about its chunks.</summary>
+    internal IReadOnlyList<ChunkEntry> Chunks => _body.Chunks;
+
+    private DecodedMessage[][] Blocks => _blocks ??= _proven is null ? Decode() : BlocksOfProven();
 
     /// <summary>The message at this position.</summary>
     public Delivery this[int position] => new(this, position, Blocks[position / BlockMessages][position % BlockMessages]);
@@ -140,21 +137,18 @@ public sealed class DeliveredBatch
 
     /// <summary>Makes a receipt as <see cref="ToReceipt"/> does, even if it reveals other messages to whoever gets it.</summary>
     /// <exception cref="ArgumentException">The batch has no message at one of the positions.</exception>
-    public Receipt ToReceiptWithNeighbours(params IReadOnlyCollection<int> positions)
-    {
-        VerifiedBatch whole = _body.Assemble();
-        using IDisposable? pooled = whole.BodyOwner;
-        Receipt receipt = Receipt.Create(whole, _range, _limits, OrSelected(positions)) with { Order = Placement?.ToProof() };
-
-        // The receipt outlives the pooled body.
-        return Receipt.TryParse(receipt.Encode(), out Receipt? copy, out _)
-            ? copy
-            : throw new InvalidOperationException("A receipt that was just made cannot be read back.");
-    }
+    public Receipt ToReceiptWithNeighbours(params IReadOnlyCollection<int> positions) => MakeReceipt(positions, Placement?.ToProof());
 
     /// <summary>Returns the positions of the other messages that share a chunk with these, and so would be in their receipt.</summary>
     public IReadOnlyList<int> NeighboursOf(params IReadOnlyCollection<int> positions) =>
         Neighbours.Of(_body.Chunks, OrSelected(positions));
+
+    /// <inheritdoc cref="ToReceiptWithNeighbours"/>
+    internal Receipt ToReceiptWithoutOrder(IReadOnlyCollection<int> positions) => MakeReceipt(positions, order: null);
+
+    /// <summary>Returns a message of the receipt from which this batch was made, or null. It needs no array of all messages.</summary>
+    internal Delivery? FindProven(int position) =>
+        Array.BinarySearch(_selected!, position) is >= 0 and int found ? new Delivery(this, position, _proven![found].Content) : null;
 
     /// <summary>Returns the first position from this one on that matches the filter, or <see cref="Count"/>.</summary>
     internal int NextSelected(int position)
@@ -204,6 +198,30 @@ public sealed class DeliveredBatch
         }
 
         return blocks;
+    }
+
+    private Receipt MakeReceipt(IReadOnlyCollection<int> positions, OrderProof? order)
+    {
+        VerifiedBatch whole = _body.Assemble();
+        using IDisposable? pooled = whole.BodyOwner;
+        Receipt receipt = Receipt.Create(whole, _range, _limits, OrSelected(positions)) with { Order = order };
+
+        // The receipt outlives the pooled body.
+        return Receipt.TryParse(receipt.Encode(), out Receipt? copy, out _)
+            ? copy
+            : throw new InvalidOperationException("A receipt that was just made cannot be read back.");
+    }
+
+    private DecodedMessage[][] BlocksOfProven()
+    {
+        DecodedMessage[] messages = new DecodedMessage[Count];
+        Array.Fill(messages, new DecodedMessage(default, DecodeError.NotSelected));
+        foreach (ProvenMessage message in _proven!)
+        {
+            messages[message.Position] = message.Content;
+        }
+
+        return BlocksOf(messages);
     }
 
     private DecodedMessage[][] Decode()

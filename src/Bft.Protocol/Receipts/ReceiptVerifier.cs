@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
@@ -17,6 +18,9 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
     private readonly BatchVerifier _batches = new(committee.Cluster, committee.Limits, scheme);
     private AckVerifier _acks = new(committee, scheme, NodeLimits.Default.RememberedRootsMax);
     private Committee _newest = committee;
+
+    /// <summary>Leaves <see cref="VerifiedReceipt.Neighbours"/> empty, because a chunk can have thousands of short messages.</summary>
+    internal bool DropsNeighbours { get; init; }
 
     /// <summary>
     /// Parses and verifies exactly one encoded receipt. Returns false, with a reason, if it is invalid.
@@ -144,9 +148,24 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
 
     private bool TryMessages(Receipt receipt, in BodyDescription body, ChunkTable table, [NotNullWhen(true)] out ProvenMessage[]? held, out RejectReason reason)
     {
-        held = null;
-        DecodedMessage[] messages = new DecodedMessage[body.MessageCount];
-        SortedSet<int> positions = [];
+        // A receipt for one message of a large batch must not cost an array for all of them.
+        DecodedMessage[] messages = ArrayPool<DecodedMessage>.Shared.Rent(body.MessageCount);
+        List<int> positions = [];
+        bool isValid = TryChunks(receipt, body, table, messages.AsSpan(0, body.MessageCount), positions, out reason);
+        IEnumerable<int> kept = DropsNeighbours && receipt.Positions.Count > 0 ? receipt.Positions.Distinct().Order() : positions;
+        held = isValid ? [.. kept.Select(position => new ProvenMessage(position, messages[position]))] : null;
+        foreach (int position in positions)
+        {
+            messages[position] = default;
+        }
+
+        ArrayPool<DecodedMessage>.Shared.Return(messages);
+        return isValid;
+    }
+
+    private bool TryChunks(
+        Receipt receipt, in BodyDescription body, ChunkTable table, Span<DecodedMessage> messages, List<int> positions, out RejectReason reason)
+    {
         int last = 0;
         foreach (ReceiptChunk chunk in receipt.Chunks)
         {
@@ -160,7 +179,7 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
             ChunkEntry entry = table.Entries[chunk.Index - 1];
             foreach (PositionRun run in entry.Runs)
             {
-                positions.UnionWith(Enumerable.Range(run.First, run.Count));
+                positions.AddRange(Enumerable.Range(run.First, run.Count));
             }
 
             DecodedBody.ReadChunk(body.Encoding, entry, chunk.Bytes, _newest.Limits, messages);
@@ -168,12 +187,12 @@ public sealed class ReceiptVerifier(Committee committee, ISignatureScheme scheme
 
         // A position that the chunks do not hold is claimed and not proven.
         reason = RejectReason.OtherSlot;
-        if (positions.Count == 0 || !receipt.Positions.All(positions.Contains))
+        positions.Sort();
+        if (positions.Count == 0 || receipt.Positions.Any(position => positions.BinarySearch(position) < 0))
         {
             return false;
         }
 
-        held = [.. positions.Select(position => new ProvenMessage(position, messages[position]))];
         reason = RejectReason.None;
         return true;
     }
