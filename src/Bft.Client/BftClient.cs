@@ -105,8 +105,6 @@ public sealed class BftClient : IBftClient
 
     internal HistoryQueries History => new(new HistoryHost(this));
 
-    internal RoomRefusals RoomRefusals => _committees.RoomRefusals;
-
     internal TimeProvider Time => _options.Time;
 
     /// <summary>Is cancelled when the client's disposal begins.</summary>

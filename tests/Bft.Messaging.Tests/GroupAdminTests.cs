@@ -36,7 +36,7 @@ public sealed class GroupAdminTests : GroupTest
             }
 
             GroupTopicStatus busy = await StatusAsync(status => status is { Open: 2, Running: 1, Delayed: 1 });
-            Assert.True(Assert.Single(busy.Members) is { Name: "alice", State: GroupMemberState.Working, Partitions: 64, Jobs: 1 });
+            Assert.True(Assert.Single(busy.Members) is { Name: "alice", State: GroupMemberState.Working, IsLeader: true, Jobs: 1 });
         }
 
         await Carol.PublishAsync("jobs", Text("later"), new SendOptions { DeliverAfter = TimeSpan.FromHours(1) }, Limit);

@@ -41,7 +41,7 @@ public sealed class Version1MigrationTests : GroupTest
         GroupLog converted = await UntilAsync(LastSnapshotAsync, log => log.UnmigratedIn(Subject) is null);
         Assert.True(converted.ProgressOf(Subject).IsFinished(JobId.Of(jobs["b also done"])));
 
-        int PartitionOf(string job) => Partitions.Of([(byte)job[0]], jobs[job]);
+        int PartitionOf(string job) => (int)(Hashes.Mix(Hashes.Of([(byte)job[0]])) % Partitions.Count);
     }
 
     private async Task<GroupLog> LastSnapshotAsync()

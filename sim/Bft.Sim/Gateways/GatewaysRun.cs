@@ -30,7 +30,7 @@ internal sealed class GatewaysRun
 
     public GatewaysRun(ulong seed)
     {
-        Random = new Random((int)(Partitions.Mix(seed) >> 33));
+        Random = new Random((int)(Hashes.Mix(seed) >> 33));
         CommitteeSize size = new(Random.Next(5) == 0 ? 7 : 4);
         Witnesses = new ModelWitnesses(this, size, liars: Random.Next(5) == 0 ? 0 : size.FaultyMax);
         State = new ModelTopic<StateRecord>("gateway/gw", Witnesses);

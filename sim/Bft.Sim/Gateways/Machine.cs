@@ -1,4 +1,5 @@
 using Bft.Gateway;
+using Bft.Messaging;
 
 namespace Bft.Sim.Gateways;
 

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using Bft.Gateway;
+using Bft.Messaging;
 using Bft.Gateway.Amqp;
 
 namespace Bft.Sim.Gateways;

@@ -71,7 +71,7 @@ internal sealed class GroupOperator(GroupRun run)
     private void Retry(JobTopic topic, GroupJob dead)
     {
         GroupJob job = topic.Retry(dead, run.Random.Next(2) == 0 ? dead.Kind : JobKind.Ordinary, run.NowMs);
-        Mark mark = new(Count: 0, Version: 0, Holder: 0, DueMs: 0, job.Facts.Partition, Origin: new Origin(dead.Position));
+        Mark mark = new(Count: 0, Version: 0, Holder: 0, DueMs: 0, Origin: new Origin(dead.Position));
         Write(topic, new ProgressRecord(
             new MemberState { TimeMs = GroupPlan.EpochMs + run.NowMs },
             [new ProgressSection(topic.Subject, topic.Generation, [], [(job.Facts.Id, mark)])]));
@@ -114,5 +114,8 @@ internal sealed class GroupOperator(GroupRun run)
     }
 
     private void Write(JobTopic topic, ProgressRecord record) =>
-        new PendingRecord(run, Stream, topic.Subject, RecordCodec.Encode(record, run.Plan.Settings.PayloadBytesMax), writer: null).Store();
+        new PendingRecord(run, Stream, topic.Subject, RecordCodec.Encode(record, run.Plan.Settings.PayloadBytesMax), writer: null)
+        {
+            Term = new TermHeader(0, Read().HighestTerm),
+        }.Store();
 }

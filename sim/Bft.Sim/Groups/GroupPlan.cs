@@ -6,7 +6,7 @@ namespace Bft.Sim.Groups;
 internal sealed record GroupPlan
 {
     public const long TickMs = 100;
-    public const long FaultsEndMs = 30_000;
+    public const long FaultsEndMs = 40_000;
 
     /// <summary>The time after which the manual says that a silent member counts as dead.</summary>
     public const long SilenceMs = 10_000;
@@ -14,12 +14,23 @@ internal sealed record GroupPlan
     /// <summary>The wall clock at the start of a run.</summary>
     public const long EpochMs = 1_800_000_000_000;
 
+    /// <summary>A large group without faults, whose members each do ten jobs of a second.</summary>
+    public GroupPlan(int members)
+    {
+        IsForCost = true;
+        IsGroup = true;
+        Topics = 1;
+        Members = members;
+        DelayMaxMs = TickMs;
+        Settings = new QueueSettings(MaxAckPending: 256, MaxDeliver: 5, AckWaitMs: null, AwaitsHandlers: true) { IsGroup = true };
+    }
+
     public GroupPlan(Random random, Random filters)
     {
         IsGroup = !OneIn(10);
         Topics = IsGroup && OneIn(5) ? 2 : 1;
         Members = IsGroup ? random.Next(Topics, 5) : 1;
-        (HasStalls, FaultsPerMinute) = (IsGroup && OneIn(3), OneIn(4) ? 0 : random.Next(40));
+        (HasStalls, FaultsPerMinute) = (IsGroup && OneIn(3), OneIn(4) ? 0 : random.Next(25));
         (DelayMaxMs, SkewMaxMs) = (random.Next(1, 5) * TickMs, OneIn(4) ? random.Next(OneIn(3) ? 20_000 : 2000) : 0);
         (HasKillers, HasDelayedJobs, HasLargeJobs, HasManyStreams) = (OneIn(4), OneIn(3), OneIn(4), OneIn(20));
         (DeletesJobs, HasResets, HasRetries) = (OneIn(4), IsGroup && OneIn(8), IsGroup && OneIn(4));
@@ -34,7 +45,7 @@ internal sealed record GroupPlan
             PayloadBytesMax = OneIn(3) ? random.Next(60, 400) : int.MaxValue,
             CacheBytesMax = OneIn(3) ? random.Next(100, 3000) : 1 << 20,
             ReadyMax = OneIn(4) ? random.Next(1, 20) : 1000,
-            SmallGroupMax = random.Next(5),
+            IsGroup = IsGroup,
             Retention = new GroupRetention(
                 IsGroup && OneIn(2) ? 500 << random.Next(7) : null,
                 IsGroup && OneIn(4) ? random.Next(OneIn(4) ? 2000 : 30_000, 60_000) : null),
@@ -42,6 +53,9 @@ internal sealed record GroupPlan
         Settings = HasSmallBounds ? settings with { OpenMax = random.Next(2, 30), DelayedMax = random.Next(1, 10) } : settings;
         HasHostileSender = HasSmallBounds && OneIn(2);
         StopsAtGaps = filters.Next(3) == 1;
+        HasLiar = IsGroup && OneIn(3);
+        HasOutages = IsGroup && !HasLiar && OneIn(5);
+        FrameDelayMaxMs = random.Next(3) * TickMs;
 
         bool OneIn(int runs) => random.Next(runs) == 0;
     }
@@ -69,6 +83,18 @@ internal sealed record GroupPlan
 
     /// <summary>How far a member's wall clock may be from the true time. It also jumps within this range.</summary>
     public long SkewMaxMs { get; }
+
+    /// <summary>The longest time that a frame takes to or from a correct witness.</summary>
+    public long FrameDelayMaxMs { get; }
+
+    /// <summary>Whether one witness drops, holds back and repeats frames, and lies about its seat.</summary>
+    public bool HasLiar { get; }
+
+    /// <summary>Whether all witnesses stand still at times.</summary>
+    public bool HasOutages { get; }
+
+    /// <summary>Whether the run measures what a job costs.</summary>
+    public bool IsForCost { get; }
 
     public bool HasKillers { get; }
 

@@ -26,8 +26,11 @@ internal sealed class GroupRun
 
     public GroupRun(ulong seed, HostMistake mistake = HostMistake.None)
     {
-        (Random, Mistake) = (new Random((int)(Partitions.Mix(seed) >> 33)), mistake);
-        Plan = new GroupPlan(Random, new Random((int)(seed % int.MaxValue)));
+        (Random, Mistake) = (new Random((int)(Hashes.Mix(seed) >> 33)), mistake);
+        Plan = seed % 50 == 0
+            ? new GroupPlan(members: seed % 1000 == 0 ? 300 : seed % 100 == 0 ? 30 : 3)
+            : new GroupPlan(Random, new Random((int)(seed % int.MaxValue)));
+        Witnesses = new TunnelWitnesses(this);
         Records = new RecordTopic(Plan.Settings.Retention);
         Topics = [.. Enumerable.Range(0, Plan.Topics).Select(number => new JobTopic(this, number))];
         (Checkers, Operator) = (new GroupCheckers(this), new GroupOperator(this));
@@ -52,11 +55,19 @@ internal sealed class GroupRun
 
     public RecordTopic Records { get; }
 
+    public TunnelWitnesses Witnesses { get; }
+
+    /// <summary>Until then, no witness does anything.</summary>
+    public long OutageUntilMs { get; private set; }
+
+    /// <summary>When the last member that was cut off reaches all witnesses again.</summary>
+    public long CutOffUntilMs { get; set; }
+
     public long NowMs { get; private set; }
 
     public long Crashes => Checkers.Processes.Count(process => process.HasCrashed);
 
-    public bool HasFaults => NowMs < GroupPlan.FaultsEndMs;
+    public bool HasFaults => !Plan.IsForCost && NowMs < GroupPlan.FaultsEndMs;
 
     public GroupRun Run()
     {
@@ -88,7 +99,25 @@ internal sealed class GroupRun
             Step(place);
         }
 
-        Operator.Step();
+        if (HasFaults && Plan.HasOutages && NowMs >= OutageUntilMs && Random.Next(200) == 0)
+        {
+            OutageUntilMs = NowMs + Random.Next(20_000);
+        }
+
+        if (HasFaults && Plan.FaultsPerMinute > 0 && Random.Next(1000) == 0)
+        {
+            foreach (GroupMember member in _members.OfType<GroupMember>().Where(member => member.Life.EndedAtMs is null))
+            {
+                member.StopAt(NowMs + (member.IsLeading ? 0 : Random.Next(2000)));
+            }
+        }
+
+        if (NowMs >= OutageUntilMs)
+        {
+            Witnesses.Step();
+            Operator.Step();
+        }
+
         if (Plan.DeletesJobs && HasFaults && Random.Next(50) == 0)
         {
             JobTopic topic = Topics[Random.Next(Topics.Count)];
@@ -123,8 +152,11 @@ internal sealed class GroupRun
         bool isFault = HasFaults && Random.Next(60_000 / (int)GroupPlan.TickMs * _members.Length) < Plan.FaultsPerMinute;
         switch (isFault ? Random.Next(Plan.HasStalls ? 8 : 5) : -1)
         {
-            case >= 0 and < 4 and int fault:
-                member.End(isClean: fault < 2);
+            case 0 or 1:
+                member.StopAt(NowMs);
+                break;
+            case 2 or 3:
+                member.Crash();
                 return;
             case 4:
                 member.JumpClock();

@@ -19,8 +19,6 @@ internal enum Outcome
 /// <summary>One delivery of a job, as the application sees it.</summary>
 internal sealed class HandlerCall(JobStory story, ProcessLife process, int number, long startMs)
 {
-    private long _recordsBefore;
-
     public JobStory Story => story;
 
     public ProcessLife Process => process;
@@ -42,8 +40,14 @@ internal sealed class HandlerCall(JobStory story, ProcessLife process, int numbe
     /// <summary>The delay that its failure asked for.</summary>
     public long DelayMs { get; init; }
 
-    /// <summary>Whether its process crashed before it had stored a record that it made after the outcome.</summary>
-    public bool IsForgotten => process.HasCrashed && process.RecordsStored <= _recordsBefore;
+    /// <summary>Whether its process crashed before a stored record had the outcome.</summary>
+    public bool IsForgotten { get; private set; }
 
-    public void End(Outcome outcome, long nowMs) => (Outcome, EndMs, _recordsBefore) = (outcome, nowMs, process.RecordsMade);
+    public void End(Outcome outcome, long nowMs)
+    {
+        Outcome = outcome;
+        EndMs = nowMs;
+    }
+
+    public void OnCrash() => IsForgotten = story.SavedAtMs is null && (Outcome == Outcome.Acked || story.Mark.Count < number);
 }

@@ -3,14 +3,13 @@ using Bft.Messaging;
 namespace Bft.Sim.Groups;
 
 /// <summary>The application in one process. Its handlers succeed, fail, overrun, hang, and crash the process.</summary>
-/// <remarks>If the member does not await handlers, the application fetches some jobs, and fetches again when all have ended.</remarks>
-internal sealed class Handlers(GroupRun run, QueueMember member, ProcessLife life)
+/// <remarks>If the worker does not await handlers, the application fetches some jobs, and fetches again when all have ended.</remarks>
+internal sealed class Handlers(GroupRun run, Worker worker, ProcessLife life)
 {
-    private readonly int _concurrency = run.Random.Next(1, 9);
+    private readonly int _concurrency = run.Plan.IsForCost ? 1 : run.Random.Next(1, 9);
     private readonly int _usualMs = run.Random.Next(3) * 300;
     private readonly List<Work> _running = [];
-
-    private Dispatcher Dispatcher => member.Dispatcher;
+    private readonly List<(JobDelivery Job, long DueMs)> _loading = [];
 
     public void OnOverrun(JobDelivery delivery)
     {
@@ -44,17 +43,50 @@ internal sealed class Handlers(GroupRun run, QueueMember member, ProcessLife lif
         return true;
     }
 
-    public void PublishDeadLetters()
+    /// <summary>Collects the parts of large jobs, which can take long.</summary>
+    public void Load()
     {
-        while (Dispatcher.DeadLetters.TryDequeue(out (JobDelivery Delivery, string) dead))
+        while (worker.ToLoad.TryDequeue(out JobDelivery? job))
         {
-            HandlerCall? last = (dead.Delivery.Handle as Work)?.Call;
-            JobStory story = last?.Story ?? ((GroupJob)dead.Delivery.Content).StoryIn(dead.Delivery.Generation);
-            run.Checkers.OnDeadLetter(story, last, Dispatcher.DeliveriesOf(dead.Delivery));
-            run.Operator.OnDeadLetter(life.Topic, story.Job);
-            Dispatcher.Ack(dead.Delivery);
-            last?.End(last.Outcome, last.EndMs);
+            _loading.Add((job, run.NowMs + run.Random.Next(run.HasFaults && run.Plan.HasStalls && run.Random.Next(4) == 0 ? 20_000 : 300)));
         }
+
+        foreach ((JobDelivery job, long _) in _loading.FindAll(load => load.DueMs <= run.NowMs))
+        {
+            worker.OnLoaded(job, job.Offer.Content is GroupJob { IsDeleted: false } kept ? kept : null);
+        }
+
+        _loading.RemoveAll(load => load.DueMs <= run.NowMs);
+    }
+
+    public void Take()
+    {
+        int busy = _running.Count(work => work.Call.Outcome == Outcome.Running);
+        worker.Demand = run.Plan.Settings.AwaitsHandlers || busy == 0 ? _concurrency - busy : 0;
+        int before = busy;
+        while (worker.Demand > 0 && worker.TryTake() is { } delivery)
+        {
+            if (run.HasFaults && run.Random.Next(100) == 0)
+            {
+                // The application has stopped waiting, and never sees the job.
+                worker.Release(delivery);
+                life.IdleSinceMs = null;
+                continue;
+            }
+
+            if (Skips(delivery))
+            {
+                life.IdleSinceMs = null;
+                continue;
+            }
+
+            Begin(delivery);
+            (worker.Demand, busy) = (worker.Demand - 1, busy + 1);
+        }
+
+        worker.Demand = run.Plan.Settings.AwaitsHandlers || busy == 0 ? worker.Demand : 0;
+        bool isIdle = worker.Demand > 0 && busy == before && busy < run.Plan.Settings.MaxAckPending;
+        life.IdleSinceMs = isIdle ? life.IdleSinceMs ?? run.NowMs : null;
     }
 
     private bool TryContinue(Work work)
@@ -63,7 +95,7 @@ internal sealed class Handlers(GroupRun run, QueueMember member, ProcessLife lif
         {
             if (work.IsExtending && !work.Call.IsCancelled && run.Random.Next(10) == 0)
             {
-                Dispatcher.Extend(work.Delivery);
+                worker.Extend(work.Delivery);
                 work.Call.ExtendedAtMs = run.NowMs;
             }
 
@@ -92,75 +124,40 @@ internal sealed class Handlers(GroupRun run, QueueMember member, ProcessLife lif
         work.Call.Story.IsFinished |= isDone;
         if (isDone || run.Mistake == HostMistake.AcksFailedJobs)
         {
-            Dispatcher.Ack(work.Delivery);
+            worker.Ack(work.Delivery);
         }
         else
         {
-            Dispatcher.Fail(work.Delivery, "The handler failed.", isRejected ? null : work.Call.DelayMs);
+            worker.Fail(work.Delivery, "The handler failed.", isRejected ? null : work.Call.DelayMs);
         }
-    }
-
-    private void Take()
-    {
-        int busy = _running.Count(work => work.Call.Outcome == Outcome.Running);
-        Dispatcher.Demand = run.Plan.Settings.AwaitsHandlers || busy == 0 ? _concurrency - busy : 0;
-        int before = busy;
-        while (Dispatcher.Demand > 0 && member.TryTake() is { } delivery)
-        {
-            if (run.HasFaults && run.Random.Next(100) == 0)
-            {
-                // The application has stopped waiting, and never sees the job.
-                Dispatcher.Release(delivery);
-                life.IdleSinceMs = null;
-                continue;
-            }
-
-            if (Skips(delivery))
-            {
-                life.IdleSinceMs = null;
-                continue;
-            }
-
-            Begin(delivery);
-            (Dispatcher.Demand, busy) = (Dispatcher.Demand - 1, busy + 1);
-        }
-
-        Dispatcher.Demand = run.Plan.Settings.AwaitsHandlers || busy == 0 ? Dispatcher.Demand : 0;
-        bool isIdle = Dispatcher.Demand > 0 && busy == before && busy < run.Plan.Settings.MaxAckPending;
-        life.IdleSinceMs = isIdle ? life.IdleSinceMs ?? run.NowMs : null;
     }
 
     private bool Skips(JobDelivery delivery)
     {
-        JobStory story = ((GroupJob)delivery.Content).StoryIn(delivery.Generation);
-        if (delivery.IsDuplicate)
-        {
-            run.Checkers.OnDuplicate(story);
-            Dispatcher.Ack(delivery);
-        }
-        else if (story.Job.Kind == JobKind.Expired)
-        {
-            Dispatcher.Skip(delivery);
-        }
-        else
+        JobStory story = ((GroupJob)delivery.Offer.Content).StoryIn(delivery.Offer.Ticket.Generation);
+        if (story.Job.Kind != JobKind.Expired)
         {
             return false;
         }
 
+        worker.Skip(delivery);
         story.IsFinished = true;
         return true;
     }
 
     private void Begin(JobDelivery delivery)
     {
-        JobStory story = ((GroupJob)delivery.Content).StoryIn(delivery.Generation);
+        JobStory story = ((GroupJob)delivery.Offer.Content).StoryIn(delivery.Offer.Ticket.Generation);
         HandlerCall call = new(story, life, run.Mistake == HostMistake.HidesRepeats ? 1 : delivery.Number, run.NowMs)
         {
             DelayMs = run.Random.Next(4) switch { 0 => 0, 1 when run.HasFaults => run.Random.Next(15_000), _ => run.Random.Next(500) },
         };
         run.Checkers.OnDelivered(call);
         int longestMs = (run.HasFaults ? run.Random.Next(60) : -1) switch { 0 => 25_000, 1 or 2 => 6000, _ => _usualMs };
-        Work work = new(delivery, call, IsExtending: run.Random.Next(4) == 0) { EndMs = run.NowMs + run.Random.Next(longestMs) };
+        Work work = new(delivery, call, IsExtending: run.Random.Next(4) == 0)
+        {
+            EndMs = run.NowMs + (run.Plan.IsForCost ? 1000 : run.Random.Next(longestMs)),
+        };
         delivery.Handle = work;
         _running.Add(work);
     }

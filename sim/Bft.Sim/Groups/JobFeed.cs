@@ -2,7 +2,7 @@ using Bft.Messaging;
 
 namespace Bft.Sim.Groups;
 
-/// <summary>Reads the topic of the jobs for one member, and fetches what the member asks for.</summary>
+/// <summary>Reads the topic of the jobs for one leader, and fetches what the leader asks for.</summary>
 internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
 {
     private readonly int[] _next = new int[topic.Streams.Count];
@@ -39,16 +39,7 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
         }
 
         Fetch();
-        foreach (OpenJob large in run.Plan.HasLargeJobs && run.Random.Next(3) == 0 ? intake.WantedLarge().ToArray() : [])
-        {
-            if (Kept(large.Id) is { } job)
-            {
-                intake.OnCollected(large, job);
-            }
-        }
     }
-
-    private static GroupJob? ContentOf(GroupJob job) => job.Facts.IsLarge ? null : job;
 
     private JobFacts FactsOf(GroupJob job) => run.Mistake == HostMistake.IgnoresKeys ? job.Facts with { Key = 0 } : job.Facts;
 
@@ -61,7 +52,7 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
             {
                 intake.OnDeleted(topic.DeletedFrom(job));
             }
-            else if (!intake.TryPass(job.Range, job.Facts.Partition, job.Subject))
+            else if (!intake.TryPass(job.Range, job.Subject))
             {
                 if (!intake.HasRoom)
                 {
@@ -77,12 +68,12 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
     {
         if (job.Kind == JobKind.NoJob)
         {
-            intake.OnNoJob(job.Range, job.Facts.Partition);
+            intake.OnNoJob(job.Range);
         }
         else
         {
             EarlierCopy? earlier = job.EarlierCopy is { } copy ? new EarlierCopy(copy.Facts.Id, copy.LatestDueMs) : null;
-            intake.OnRead(FactsOf(job), ContentOf(job), earlier);
+            intake.OnRead(FactsOf(job), job, earlier);
         }
     }
 
@@ -97,7 +88,7 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
         {
             if (Kept(wanted.Id) is { } job)
             {
-                intake.OnFetched(FactsOf(job), ContentOf(job));
+                intake.OnFetched(FactsOf(job), job);
             }
         }
 
@@ -105,7 +96,7 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
         _fetch = (next, next.Count == 0 ? 0 : run.NowMs + run.Random.NextInt64(run.Plan.DelayMaxMs));
     }
 
-    /// <summary>Returns a job, or tells the member that retention has deleted it.</summary>
+    /// <summary>Returns a job, or tells the leader that retention has deleted it.</summary>
     private GroupJob? Kept(JobId id)
     {
         GroupJob job = topic.Find(id);

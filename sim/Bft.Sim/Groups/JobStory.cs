@@ -23,8 +23,8 @@ internal sealed class JobStory(GroupJob job, long generation)
     /// <summary>Its newest mark in the stored records.</summary>
     public Mark Mark { get; set; }
 
-    /// <summary>The runs that stored records have named as its holder.</summary>
-    public HashSet<ulong> Holders { get; } = [];
+    /// <summary>The runs that stored records have named as its holder, with the count of that mark and its writer.</summary>
+    public HashSet<(ulong Run, int Count, ProcessLife? Writer)> Holders { get; } = [];
 
     /// <summary>Since when nothing has kept it from running.</summary>
     public long? WaitingSinceMs { get; set; }

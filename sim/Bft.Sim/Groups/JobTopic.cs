@@ -15,7 +15,9 @@ internal sealed class JobTopic
     {
         (Subject, _deadLetters) = (new string((char)('a' + number), 32), run.NewStream());
         int streams = run.Plan.HasManyStreams ? run.Random.Next(30, 100) : run.Random.Next(1, 4);
-        Streams = [.. Enumerable.Range(0, streams).Select(_ => NewJobs(run.NewStream(), run.Plan, run.Random))];
+        Streams = run.Plan.IsForCost
+            ? [Backlog(run.NewStream(), 10 * run.Plan.Members)]
+            : [.. Enumerable.Range(0, streams).Select(_ => NewJobs(run.NewStream(), run.Plan, run.Random))];
         Jobs = [.. Streams.SelectMany(jobs => jobs)];
         _streams[StreamKey.Of(_deadLetters)] = [];
         if (run.Plan.HasHostileSender)
@@ -91,8 +93,7 @@ internal sealed class JobTopic
     private static GroupJob NeverDue(StreamId stream, int batch)
     {
         MessagePosition position = new(stream, new Sequence((ulong)batch), 0);
-        JobFacts facts = new(
-            JobId.Of(position), DueMs: 2 * GroupPlan.EpochMs, Key: 0, Bytes: 10, (byte)Partitions.Of([], position), EndsBatch: true);
+        JobFacts facts = new(JobId.Of(position), DueMs: 2 * GroupPlan.EpochMs, Key: 0, Bytes: 10, EndsBatch: true);
         return new GroupJob(position, facts, JobKind.Ordinary, publishedAtMs: 0);
     }
 
@@ -112,6 +113,12 @@ internal sealed class JobTopic
         return unrepeated.Count == 0 ? null : unrepeated[random.Next(unrepeated.Count)];
     }
 
+    private List<GroupJob> Backlog(StreamId stream, int count) => _streams[StreamKey.Of(stream)] =
+    [
+        .. Enumerable.Range(0, count).Select(batch => new MessagePosition(stream, new Sequence((ulong)batch), 0)).Select(position => new GroupJob(
+            position, new JobFacts(JobId.Of(position), DueMs: 0, Key: 0, Bytes: 10, EndsBatch: true), JobKind.Ordinary, Costs.PublishedAtMs)),
+    ];
+
     private List<GroupJob> NewJobs(StreamId stream, GroupPlan plan, Random random)
     {
         List<GroupJob> jobs = _streams[StreamKey.Of(stream)] = [];
@@ -128,9 +135,8 @@ internal sealed class JobTopic
                 JobFacts facts = new(
                     JobId.Of(position),
                     DueMs: plan.HasDelayedJobs && random.Next(4) == 0 ? GroupPlan.EpochMs + atMs + random.Next(20_000) : 0,
-                    Key: key.Length == 0 ? 0 : Partitions.HashOf(key),
+                    Key: key.Length == 0 ? 0 : Hashes.Of(key),
                     Bytes: random.Next(10, 200),
-                    (byte)Partitions.Of(key, position),
                     EndsBatch: index == length - 1,
                     IsLarge: plan.HasLargeJobs && random.Next(8) == 0);
                 string subject = plan.HasSubjects ? "abc"[(key is [byte only] ? only : random.Next(3)) % 3].ToString() : "a";

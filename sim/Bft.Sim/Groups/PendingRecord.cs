@@ -14,6 +14,8 @@ internal sealed class PendingRecord(GroupRun run, RecordStream stream, string su
 
     public string Claim { get; init; } = SubjectClaim.Any;
 
+    public TermHeader Term { get; init; }
+
     public long DueMs { get; } = run.NowMs + run.Random.NextInt64(run.Plan.DelayMaxMs);
 
     /// <summary>Stores some of the parts but not the last, as a crash may.</summary>
@@ -22,7 +24,7 @@ internal sealed class PendingRecord(GroupRun run, RecordStream stream, string su
     public void Store()
     {
         StoreUpTo(parts.Count);
-        RecordPart[] parsed = [.. parts.Select(part => RecordCodec.TryParsePart(part)!.Value)];
+        RecordPart[] parsed = [.. parts.Select(part => RecordCodec.TryParsePart(part)).OfType<RecordPart>()];
         ProgressRecord record = RecordCodec.TryParse([.. parsed.SelectMany(part => part.Bytes.ToArray())], parsed[0].IsCompressed)
             ?? throw new InvalidDataException("A member wrote a record that cannot be read.");
         run.Checkers.OnRecord(writer, record, parts.Sum(part => part.Length + RecordTopic.OverheadBytes));
@@ -32,7 +34,7 @@ internal sealed class PendingRecord(GroupRun run, RecordStream stream, string su
     {
         for (int first = _stored; _stored < end; _stored++)
         {
-            run.Records.Append(stream, subject, parts[_stored], joinsBatch: _stored > first && run.Random.Next(2) == 0, run.NowMs, Claim);
+            run.Records.Append(stream, subject, parts[_stored], joinsBatch: _stored > first && run.Random.Next(2) == 0, run.NowMs, Claim, Term);
         }
     }
 }

@@ -10,14 +10,14 @@ internal sealed class ProcessLife(JobTopic topic, long startedAtMs)
     /// <summary>Whether it was started with other subjects than its group is meant to take.</summary>
     public bool HasTypo { get; init; }
 
-    /// <summary>The runs under which it has written. A member that is dropped begins a new one.</summary>
-    public HashSet<ulong> Runs { get; } = [];
+    public required ulong Run { get; init; }
 
     public List<HandlerCall> Calls { get; } = [];
 
-    public long RecordsMade { get; set; }
+    /// <summary>Whether it was ever frozen, cut off or deaf.</summary>
+    public bool WasStalled { get; set; }
 
-    public long RecordsStored { get; set; }
+    public long? StoppedAtMs { get; set; }
 
     public long? EndedAtMs { get; set; }
 

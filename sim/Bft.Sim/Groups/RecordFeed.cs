@@ -2,20 +2,16 @@ using Bft.Messaging;
 
 namespace Bft.Sim.Groups;
 
-/// <summary>Passes the group's topic on to one member: its history, new records, gaps, and the catch-ups it asks for.</summary>
-internal sealed class RecordFeed(GroupRun run, QueueMember member, JobTopic jobs)
+/// <summary>Passes the group's topic on to one leader: its history, new records, gaps, and the searches it asks for.</summary>
+internal sealed class RecordFeed(GroupRun run, Leader leader, JobTopic jobs, Predicate<RecordStream> isHeldBack)
 {
     private readonly int[] _history = Ends(run);
     private readonly int[] _floors = [.. run.Records.Streams.Select(stream => stream.Floor)];
     private readonly List<int> _next = [];
-    private (Predicate<RecordStream> To, long UntilMs) _deaf = (_ => false, 0);
-    private (long Number, int[] Ends)? _catchUp;
-    private long _caughtUp;
+    private (long Number, int[] Ends)? _search;
+    private long _searched;
 
     public bool HasHistory { get; private set; }
-
-    /// <summary>Holds back some streams.</summary>
-    public void Deafen(Predicate<RecordStream> to, long untilMs) => _deaf = (to, untilMs);
 
     public void Step()
     {
@@ -27,7 +23,7 @@ internal sealed class RecordFeed(GroupRun run, QueueMember member, JobTopic jobs
             }
 
             RecordStream stream = run.Records.Streams[s];
-            if (_next[s] < stream.Messages.Count && (!_deaf.To(stream) || _deaf.UntilMs <= run.NowMs))
+            if (_next[s] < stream.Messages.Count && !isHeldBack(stream))
             {
                 Hear(s, stream);
             }
@@ -36,16 +32,16 @@ internal sealed class RecordFeed(GroupRun run, QueueMember member, JobTopic jobs
         if (!HasHistory && HasReached(_history))
         {
             HasHistory = true;
-            member.OnHistoryRead(hasJobs: jobs.HasJobsAt(run.NowMs));
+            leader.OnHistoryRead(hasJobs: jobs.HasJobsAt(run.NowMs));
         }
 
-        if (_catchUp is { } catchUp && HasReached(catchUp.Ends))
+        if (_search is { } search && HasReached(search.Ends))
         {
-            (_caughtUp, _catchUp) = (catchUp.Number, null);
-            member.OnCaughtUp(catchUp.Number);
+            (_searched, _search) = (search.Number, null);
+            leader.OnSearched(search.Number);
         }
 
-        _catchUp ??= member.CatchUps > _caughtUp ? (member.CatchUps, Ends(run)) : null;
+        _search ??= leader.Term.Searches > _searched ? (leader.Term.Searches, Ends(run)) : null;
     }
 
     private static int[] Ends(GroupRun run) => [.. run.Records.Streams.Select(stream => stream.Messages.Count)];
@@ -59,15 +55,16 @@ internal sealed class RecordFeed(GroupRun run, QueueMember member, JobTopic jobs
         {
             run.Checkers.HasMissedRecords |= stream.Floor > (s < _floors.Length ? _floors[s] : 0);
             _next[s] = stream.Floor;
-            member.OnGap(stream.Key, stream.Messages[stream.Floor - 1].Message.Sequence + 1);
+            leader.OnGap(stream.Key, stream.Messages[stream.Floor - 1].Message.Sequence + 1);
         }
 
         for (; _next[s] < stream.Messages.Count && stream.Messages[_next[s]].AtMs <= upToMs; _next[s]++)
         {
+            run.Checkers.Costs.OnRead();
             bool isLive = s >= _history.Length || _next[s] >= _history[s];
-            if (!member.OnMessage(stream.Messages[_next[s]].Message, isLive) && !run.Operator.WritesTo(stream))
+            if (!leader.OnMessage(stream.Messages[_next[s]].Message, isLive) && !run.Operator.WritesTo(stream))
             {
-                run.Checkers.Report(new ModelViolation("durability", "kept-progress", "A member took a whole record for malformed."));
+                run.Checkers.Report(new ModelViolation("durability", "kept-progress", "A leader took a whole record for malformed."));
             }
         }
     }

@@ -31,7 +31,8 @@ internal sealed class RecordTopic(GroupRetention retention)
     /// <summary>When retention last deleted a stream's newest record while that still gave its writer a lease.</summary>
     public long? LeaseDeletedAtMs { get; private set; }
 
-    public void Append(RecordStream stream, string subject, byte[] payload, bool joinsBatch, long nowMs, string claim = SubjectClaim.Any)
+    public void Append(
+        RecordStream stream, string subject, byte[] payload, bool joinsBatch, long nowMs, string claim = SubjectClaim.Any, TermHeader term = default)
     {
         if (stream.Messages.Count == 0)
         {
@@ -39,7 +40,7 @@ internal sealed class RecordTopic(GroupRetention retention)
         }
 
         ulong sequence = stream.Messages is [.., var last] ? last.Message.Sequence + (joinsBatch ? 0UL : 1) : 0;
-        stream.Messages.Add((nowMs, new GroupMessage(stream.Key, sequence, subject, payload, payload.Length + OverheadBytes, claim)));
+        stream.Messages.Add((nowMs, new GroupMessage(stream.Key, sequence, subject, payload, payload.Length + OverheadBytes, claim, term)));
         _oldestFirst.Enqueue(stream);
         _bytes += payload.Length + OverheadBytes;
     }

@@ -39,7 +39,7 @@ internal sealed class OrdersRun
 
     public OrdersRun(ulong seed)
     {
-        Random = new Random((int)(Partitions.Mix(seed) >> 33));
+        Random = new Random((int)(Hashes.Mix(seed) >> 33));
         Records = new OrderTopic(CutReader.TopicOf(Topic.Name));
         _faultsPerMinute = Random.GetItems([2, 6, 15, 30], 1)[0];
         _batchesPerMinute = Random.GetItems([20, 60, 300], 1)[0];

@@ -40,6 +40,9 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
 
     public TimeProvider Time => session.Time;
 
+    /// <summary>Whether this is a worker with a leader. It calls one witness, and its leader reaches a quorum.</summary>
+    public bool IsLed { get; set; }
+
     public ClientDirectory? Directory { get; set; }
 
     public int Quorum => Cluster.Committee.Size.Quorum;
@@ -218,7 +221,7 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
                 $"no witness could be reached within {time}. {Missing()} "
                 + "Start the witnesses (see `bft node --help`), or correct their addresses in cluster.yaml. "
                 + "If they were all replaced, you need the file that `bft committee export` writes."),
-            int answering when answering < Quorum => new CommandException(
+            int answering when answering < Quorum && !IsLed => new CommandException(
                 ExitCode.UnderQuorum,
                 $"only {answering} of {Cluster.Witnesses.Count} witnesses answered, and a quorum is {Quorum}. {Missing()} "
                 + "Start the missing witnesses; `bft status` lists them."),

@@ -48,7 +48,7 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
     }
 
     /// <summary>Reads one group by itself, because the shared reading has only the first groups.</summary>
-    public async Task<Answer> OneAsync(string name, CancellationToken cancellationToken)
+    public async Task<Answers.Answer> OneAsync(string name, CancellationToken cancellationToken)
     {
         ClusterFile cluster = await DirectoryViews.PresentAsync(client, cancellationToken);
         string group = cluster.GroupNamed(name, client.Identity);
@@ -104,7 +104,7 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
             Client: member.Name,
             State: GroupShowCommand.StateOf(member),
             Jobs: member.Jobs,
-            Partitions: member.Partitions,
+            Leader: member.IsLeader,
             AgeSeconds: (time.GetUtcNow() - member.LastHeard).TotalSeconds)));
 
     /// <summary>Returns the entry of a group that has been declared or has run, and otherwise null.</summary>

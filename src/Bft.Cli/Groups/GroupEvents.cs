@@ -23,10 +23,10 @@ internal sealed record GroupEvent(
 internal sealed record GroupMemberJson(
     string Publisher,
     string? Name,
-    string Stream,
+    string Id,
+    bool Leader,
     string State,
     DateTime LastHeard,
-    long Partitions,
     long Jobs,
     bool OldVersion = false);
 

@@ -33,7 +33,7 @@ internal static class GroupShowCommand
         string? only = session.Get(Topic) is { } name ? group.Connection.ReadableTopic(name).Name : null;
         GroupStatus status = await group.ReadAsync(stop => group.Admin.GetStatusAsync(only, stop));
         TextTable topics = new("Topic", ">Open", ">Running", ">Delayed", ">Oldest job", ">Dead letters");
-        TextTable members = new("Member", "Stream", "Topic", "State", ">Last heard", ">Partitions", ">Jobs held");
+        TextTable members = new("Member", "Id", "Topic", "Role", "State", ">Last heard", ">Jobs held");
         foreach (GroupTopicStatus topic in status.Topics)
         {
             string dead = topic.DeadLetters is { } count ? Amounts.Number(count, !topic.IsExact) : "not readable";
@@ -45,8 +45,8 @@ internal static class GroupShowCommand
             foreach (GroupMember member in topic.Members)
             {
                 members.Add(
-                    NameOf(member), member.Stream.ToString()[..8], topic.Topic.Name, StateOf(member),
-                    $"{Amounts.Age(member.LastHeard, session.Now)} ago", Amounts.Number(member.Partitions), Amounts.Number(member.Jobs));
+                    NameOf(member), member.Id[..8], topic.Topic.Name, member.IsLeader ? "leader" : "worker", StateOf(member),
+                    $"{Amounts.Age(member.LastHeard, session.Now)} ago", Amounts.Number(member.Jobs));
             }
 
             session.Event(EventOf(group.Admin.Group, topic));
@@ -64,9 +64,9 @@ internal static class GroupShowCommand
 
     private static void Explain(Session session, string group, GroupStatus status, bool isAll)
     {
-        if (status.Topics.Any(topic => topic.Members.Any(member => member.State == GroupMemberState.Idle)))
+        if (status.Topics.Any(topic => topic.Members.Count > 0 && topic.Members.All(member => member.State == GroupMemberState.Idle)))
         {
-            session.Say("An idle member writes nothing, so it may have crashed since it was last heard.");
+            session.Say("An idle group writes nothing, so all its members may have crashed since it was last heard.");
         }
 
         if (status.Topics.Any(topic => !topic.IsExact))
@@ -103,9 +103,9 @@ internal static class GroupShowCommand
         Members: topic.Members.Select(member => new GroupMemberJson(
             Publisher: member.Key.ToString(),
             Name: member.Name,
-            Stream: member.Stream.ToString(),
+            Id: member.Id,
+            Leader: member.IsLeader,
             State: StateOf(member),
             LastHeard: member.LastHeard.UtcDateTime,
-            Partitions: member.Partitions,
             Jobs: member.Jobs)));
 }

@@ -33,6 +33,7 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
         {
             AckWait = Timeout.InfiniteTimeSpan,
             StopAfter = session.Get(MessageLoop.Count),
+            OnLed = isLed => connection.Watch.IsLed = isLed,
             OnDeadLetter = (job, reason) =>
             {
                 idleTimeout.OnProgress();

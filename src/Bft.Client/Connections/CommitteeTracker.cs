@@ -35,7 +35,6 @@ internal sealed class CommitteeTracker : IDisposable
     public CommitteeTracker(BftClientOptions options, ISigner identity)
     {
         (_options, _identity) = (options, identity);
-        RoomRefusals = new RoomRefusals(options.Time);
         Committee known = options.Cluster.Committee;
         _copy = options.DataFolder is { } folder ? DataFolders.ChainOf(folder, known.Cluster) : null;
         _current = ViewOf(options.Cluster, _copy is null ? known : CommitteeFiles.LoadCopy(_copy, known));
@@ -46,9 +45,10 @@ internal sealed class CommitteeTracker : IDisposable
     /// <inheritdoc cref="BftClient.NextRestore"/>
     public CancellationToken NextRestore => _restored.Token;
 
-    public DirectoryFollower? Directory { get; set; }
+    /// <inheritdoc cref="SessionOpener.OnFull"/>
+    public event Action<string>? Full;
 
-    public RoomRefusals RoomRefusals { get; }
+    public DirectoryFollower? Directory { get; set; }
 
     public TimeProvider Time => _options.Time;
 
@@ -175,7 +175,7 @@ internal sealed class CommitteeTracker : IDisposable
             Committee = committee,
             Time = Time,
             OnLearned = Learn,
-            RoomRefusals = RoomRefusals,
+            OnFull = reason => Full?.Invoke(reason),
             OnDirectory = (witness, digest) => Directory?.OnShown(witness, digest),
         };
         return new CommitteeView(cluster, session, [.. cluster.Witnesses.Select(ConnectionTo)], _replaced.Token);

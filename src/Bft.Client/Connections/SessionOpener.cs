@@ -25,7 +25,8 @@ internal sealed class SessionOpener(ClusterId cluster, ISigner identity)
     /// <summary>Is told of a verified later committee that a witness shows.</summary>
     public Action<Committee>? OnLearned { get; init; }
 
-    public RoomRefusals? RoomRefusals { get; init; }
+    /// <summary>Is told why a witness has no room for a call.</summary>
+    public Action<string>? OnFull { get; init; }
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
@@ -87,9 +88,9 @@ internal sealed class SessionOpener(ClusterId cluster, ISigner identity)
             await ReadAsync<WelcomeFrame, TReply>(call.ResponseStream, limit.Token).ConfigureAwait(false);
             WasOpened = true;
         }
-        catch (RpcException refused) when (refused.StatusCode == StatusCode.ResourceExhausted)
+        catch (RpcException refused) when (IsFull(refused))
         {
-            RoomRefusals?.Add(route.Witness, CallFailures.Describe(refused));
+            OnFull?.Invoke(CallFailures.Describe(refused));
             throw;
         }
         catch (Exception) when (limit.Token.IsCancellationRequested && !cancellationToken.IsCancellationRequested)

@@ -5,13 +5,13 @@ using Bft.Protocol.Receiving;
 namespace Bft.Messaging;
 
 /// <summary>U2: tells the witnesses what a group has finished, of its jobs and of its own records.</summary>
-internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic records, SharedMember shared, string? deadLetters)
+internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic records, SharedLeader shared, string? deadLetters)
     : IAsyncDisposable
 {
-    /// <summary>The members of a group together report about this often.</summary>
+    /// <summary>A leader reports about this often.</summary>
     private const int IntervalMs = 500;
 
-    /// <summary>Reporting takes at most about one part in so many of the member's lock.</summary>
+    /// <summary>Reporting takes at most about one part in so many of the leader's lock.</summary>
     private const int PauseFactor = 20;
 
     private const int SweepEveryMs = 60 * 60 * 1000;
@@ -41,7 +41,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
             bus.Report(BusNoticeKind.JobsAtRisk, streams.Topic, null, risk);
         }
 
-        await shared.UntilAsync(member => member.Intake.Reading > 0, isChore: true, cancellationToken).ConfigureAwait(false);
+        await shared.UntilAsync(leader => leader.Intake.Reading > 0, cancellationToken).ConfigureAwait(false);
         if (deadLetters is not null)
         {
             string group = records.Topic.Name["group/".Length..];
@@ -57,7 +57,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
                 continue;
             }
 
-            await ReportAsync(member => member.Recorded, cancellationToken).ConfigureAwait(false);
+            await ReportAsync(leader => leader.Recorded, cancellationToken).ConfigureAwait(false);
             if (_copying.IsCompleted)
             {
                 // Copies may wait for room, which only further reports can make.
@@ -65,16 +65,15 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
                 _copying = TendCopiesAsync(cancellationToken);
             }
 
-            double pauseMs = IntervalMs * shared.Use(member => member.MemberCount) * (0.5 + Random.Shared.NextDouble());
-            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs) + (_lockTime * PauseFactor), bus.Client.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(IntervalMs) + (_lockTime * PauseFactor), bus.Client.Time, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    /// <summary>Call it when the member's last record is certified, and with it all that the member knows.</summary>
+    /// <summary>Call it when the leader's last record is certified, and with it all that the leader knows.</summary>
     public async Task ReportLastAsync()
     {
         using CancellationTokenSource limit = bus.Client.Time.StartTimeout(LastReportTimeout);
-        await ReportAsync(member => member.Log.ProgressOf(records.Subject), limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await ReportAsync(leader => leader.Log.ProgressOf(records.Subject), limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     /// <summary>U4: copies the jobs of dead letters, because a retry delivers the job itself, and a finished one is deleted.</summary>
@@ -89,7 +88,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
         long room = Math.Min(DeadBytesMax, (bus.Client.Cluster.Directory.OwnerOf(parked.Topic)?.RetainBytes ?? long.MaxValue) / 16);
         room = parked.Use(index => index.Count > CopyIndex.MessagesMax / 2 ? 0 : room - index.Copies.Sum(copy => (long)copy.Bytes));
         CopyRank rank = new(long.MaxValue, 0, 0, _letters!.Tag);
-        JobRange[] parts = shared.Use(member => jobs.SelectMany(job => member.Intake.Parts.Of(JobId.Of(job))).ToArray());
+        JobRange[] parts = shared.Use(leader => jobs.SelectMany(job => leader.Intake.Parts.Of(JobId.Of(job))).ToArray());
         if (await CopyAsync(jobs.Concat(PositionsOf(parts)), rank, room, cancellationToken).ConfigureAwait(false) <= 0)
         {
             bus.Report(BusNoticeKind.JobsAtRisk, streams.Topic, null,
@@ -156,7 +155,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
             return;
         }
 
-        JobRange[] stalled = shared.Use(member => member.Intake.Parts.StalledSince(shared.NowMs - StalledMs).ToArray());
+        JobRange[] stalled = shared.Use(leader => leader.Intake.Parts.StalledSince(shared.NowMs - StalledMs).ToArray());
         if (parked.Use(Uncopied) is [_, ..])
         {
             await parked.RefreshAsync(cancellationToken).ConfigureAwait(false);
@@ -167,14 +166,14 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
             [.. stalled.Where(part => index.Find(new JobId(part.Stream, part.From)) is null).Take(CopyIndex.MessagesMax - index.Count)];
     }
 
-    private async Task ReportAsync(Func<QueueMember, TopicProgress> progressOf, CancellationToken cancellationToken)
+    private async Task ReportAsync(Func<Leader, TopicProgress> progressOf, CancellationToken cancellationToken)
     {
         try
         {
-            await _records.SendAsync(0, records.SlotsOf(shared.Use(member => member.Replaced)), cancellationToken).ConfigureAwait(false);
+            await _records.SendAsync(0, records.SlotsOf(shared.Use(leader => leader.Replaced)), cancellationToken).ConfigureAwait(false);
             if (_jobs.MayHaveCopies && !records.HasOtherSubjects)
             {
-                TopicProgress done = shared.Use(member => CopyOf(progressOf(member)));
+                TopicProgress done = shared.Use(leader => CopyOf(progressOf(leader)));
                 await _jobs.ReleaseAsync(done, GenerationOf(bus.Client, records.Topic, done), cancellationToken).ConfigureAwait(false);
                 _reported = done;
                 await SweepPartsAsync(cancellationToken).ConfigureAwait(false);
@@ -198,7 +197,7 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
         return copy;
     }
 
-    /// <summary>A large message counts as abandoned only if the member has read on to the end that the last sweep found.</summary>
+    /// <summary>A large message counts as abandoned only if the leader has read on to the end that the last sweep found.</summary>
     private async Task SweepPartsAsync(CancellationToken cancellationToken)
     {
         if (shared.NowMs - _sweptMs < SweepEveryMs)
@@ -206,11 +205,11 @@ internal sealed class GroupHold(MessageBus bus, TopicStreams streams, GroupTopic
             return;
         }
 
-        shared.Change(member =>
+        shared.Change(leader =>
         {
-            if (_sweptEnd?.Positions.All(end => member.Intake.PositionIn(StreamKey.Of(end.Key)).Sequence >= end.Value.Next.Value) == true)
+            if (_sweptEnd?.Positions.All(end => leader.Intake.PositionIn(StreamKey.Of(end.Key)).Sequence >= end.Value.Next.Value) == true)
             {
-                member.Intake.Parts.FinishAbandoned(_sweptMs);
+                leader.Intake.Parts.FinishAbandoned(_sweptMs);
             }
         });
         long nowMs = shared.NowMs;

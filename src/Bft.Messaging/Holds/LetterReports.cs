@@ -36,9 +36,9 @@ internal static class LetterReports
         }
     }
 
-    /// <summary>Runs in a member, because a retried letter is handled only when a member has finished its job.</summary>
+    /// <summary>Runs in a leader, because a retried letter is handled only when a member has finished its job.</summary>
     public static async Task RunAsync(
-        MessageBus bus, string group, Topic letters, TopicStreams jobs, SharedMember shared, CancellationToken cancellationToken)
+        MessageBus bus, string group, Topic letters, TopicStreams jobs, SharedLeader shared, CancellationToken cancellationToken)
     {
         int reported = 0;
         while (true)
@@ -48,7 +48,7 @@ internal static class LetterReports
             // The other streams in the progress are those of letters.
             HashSet<StreamKey> jobStreams = [.. jobs.Ends().Positions.Keys.Select(StreamKey.Of)];
             int handled = shared.Use(
-                member => member.Recorded.Finished.Where(range => !jobStreams.Contains(range.Stream)).Aggregate(0, HashCode.Combine));
+                leader => leader.Recorded.Finished.Where(range => !jobStreams.Contains(range.Stream)).Aggregate(0, HashCode.Combine));
             if (handled == reported || !bus.Client.Cluster.MayRead(letters, bus.Client.Identity))
             {
                 continue;

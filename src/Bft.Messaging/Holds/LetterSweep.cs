@@ -12,7 +12,7 @@ namespace Bft.Messaging;
 /// A letter is certified before its job, or the retry of an earlier letter, is finished. So a reading that begins after some
 /// progress was recorded finds every letter that can still need a job which is finished in it.
 /// </remarks>
-internal sealed class LetterSweep(BftClient client, Topic letters, SharedMember shared)
+internal sealed class LetterSweep(BftClient client, Topic letters, SharedLeader shared)
 {
     private const int PauseMsMin = 5000;
     private const int PauseFactor = 20;
@@ -46,10 +46,10 @@ internal sealed class LetterSweep(BftClient client, Topic letters, SharedMember 
         }
 
         HashSet<CopyRank> unneeded = Unneeded(copies, job => open.Contains(job) || !done.IsFinished(job));
-        shared.Change(member =>
+        shared.Change(leader =>
         {
             // A reset may have opened the jobs again.
-            if (member.Recorded.Generation == done.Generation)
+            if (leader.Recorded.Generation == done.Generation)
             {
                 parked.Forget(copy => unneeded.Contains(copy.Rank));
             }
@@ -84,7 +84,7 @@ internal sealed class LetterSweep(BftClient client, Topic letters, SharedMember 
         await new UnfinishedReader(client, letters, kept, done).ReadAsync(long.MaxValue, Note, cancellationToken).ConfigureAwait(false);
 
         // A retry goes on even if its letter is deleted.
-        open.UnionWith(shared.Use(member => member.RetriedJobs.ToArray()));
+        open.UnionWith(shared.Use(leader => leader.RetriedJobs.ToArray()));
         return open;
 
         void Note(Delivery letter)

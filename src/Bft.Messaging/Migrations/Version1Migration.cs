@@ -19,15 +19,15 @@ internal sealed class Version1Migration
     }
 
     /// <summary>Converts the progress of a member that has read its history and has not begun.</summary>
-    public static async Task RunAsync(BftClient client, Topic jobs, SharedMember shared, CancellationToken cancellationToken)
+    public static async Task RunAsync(BftClient client, Topic jobs, SharedLeader shared, CancellationToken cancellationToken)
     {
         if (await client.UntilAnsweredAsync(ConvertAsync, cancellationToken).ConfigureAwait(false) is { } converted)
         {
-            shared.Change(member => member.OnMigrated(converted));
+            shared.Change(leader => leader.OnMigrated(converted));
         }
 
-        // Another member may have converted it while this one waited for the witnesses.
-        async Task<ProgressSection?> ConvertAsync(CancellationToken token) => shared.Use(member => Find(member.Log, jobs)) is { } migration
+        // An earlier leader may have converted it while this one waited for the witnesses.
+        async Task<ProgressSection?> ConvertAsync(CancellationToken token) => shared.Use(leader => Find(leader.Log, jobs)) is { } migration
             ? await migration.ConvertAsync(client, token).ConfigureAwait(false)
             : null;
     }
@@ -73,7 +73,7 @@ internal sealed class Version1Migration
     private void Convert(Delivery job, TopicProgress converted)
     {
         MessagePosition position = job.MessagePosition;
-        int partition = JobDecoder.PartitionOf(job);
+        int partition = Partitions.Of(job);
         if (_old.Done.Covers(position, partition))
         {
             converted.Finish(JobDecoder.RangeOf(job));
@@ -82,7 +82,7 @@ internal sealed class Version1Migration
         {
             // That version did not record whether a crash ended a delivery.
             Suspicion suspicion = attempt.IsAlone ? Suspicion.Crashed | Suspicion.CrashedAlone : Suspicion.Crashed;
-            converted.SetMark(JobId.Of(position), new Mark(Math.Max(attempt.Count, 1), Version: 0, Holder: 0, DueMs: 0, (byte)partition, suspicion));
+            converted.SetMark(JobId.Of(position), new Mark(Math.Max(attempt.Count, 1), Version: 0, Holder: 0, DueMs: 0, suspicion));
         }
     }
 }

@@ -20,7 +20,7 @@ public sealed record ConsumeOptions
     /// <value>The default is <c>consume</c>.</value>
     public string Name { get; init; } = "consume";
 
-    /// <summary>Where jobs go that keep failing.</summary>
+    /// <summary>Where jobs go that keep failing. Give all members of a group the same.</summary>
     /// <value>The default is <c>dead/</c> followed by the group, or by the name.</value>
     public string? DeadLetterTopic { get; init; }
 
@@ -94,6 +94,9 @@ public sealed record ConsumeOptions
 
     /// <summary>Is told of each job once it is certified as a dead letter, with the reason. It must not throw.</summary>
     public Action<MessagePosition, string>? OnDeadLetter { get; init; }
+
+    /// <summary>Is told, under the member's lock, whether another process leads this worker.</summary>
+    internal Action<bool>? OnLed { get; init; }
 
     /// <summary>Lets a test reach <see cref="QueueSettings.OpenMax"/>.</summary>
     internal int OpenMax { get; init; } = QueueSettings.UsualOpenMax;

@@ -1,6 +1,4 @@
-using System.Security.Cryptography;
 using Bft.Client;
-using Bft.Messaging.Internal;
 using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
@@ -9,57 +7,33 @@ namespace Bft.Messaging;
 /// <remarks>Dispose it when the last job is acknowledged. That saves the progress and hands its share to the other members.</remarks>
 public sealed class Consumer : IAsyncDisposable
 {
-    private static readonly TimeSpan LastRecordTimeout = TimeSpan.FromSeconds(10);
+    /// <summary>It outlasts the election after a leader's crash.</summary>
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(10);
 
     private readonly MessageBus _bus;
     private readonly ConsumeOptions _options;
     private readonly IProgressStore _store;
+    private readonly MemberLoop _loop;
     private readonly SharedMember _shared;
-    private readonly RecordExchange _records;
-    private readonly PurgedJobs _purges;
-    private readonly GapGuard _gaps;
-#pragma warning disable CA2213 // EndAsync disposes it.
-    private readonly GroupHold? _hold;
-#pragma warning restore CA2213
-    private readonly RestoreCheck _restore;
-    private readonly RoomCheck _room;
     private readonly bool _awaitsHandlers;
     private readonly HashSet<Job> _delivered = []; // under the member's lock; bound: MaxAckPending
-#pragma warning disable CA2213 // A late caller may still read their tokens.
-    private readonly CancellationTokenSource _ending = new();
+#pragma warning disable CA2213 // A late caller may still read its token.
     private readonly CancellationTokenSource _abort;
 #pragma warning restore CA2213
     private readonly Task _running;
     private readonly Lazy<Task> _end;
-    private volatile bool _isDisposed;
     private volatile bool _hasThrownFailure;
 
     internal Consumer(MessageBus bus, Topic topic, ConsumeOptions options, IProgressStore store, bool awaitsHandlers)
     {
-        (_bus, _options, _store, _awaitsHandlers) = (bus, options, store, awaitsHandlers);
-        long? ackWaitMs = options.AckWait == Timeout.InfiniteTimeSpan ? null : (long)options.AckWait.TotalMilliseconds;
-        TopicStreams streams = new(bus.Client, topic);
-        QueueSettings settings = new(options.MaxAckPending, options.MaxDeliver, ackWaitMs, awaitsHandlers)
-        {
-            PayloadBytesMax = store.PayloadBytesMax,
-            OpenMax = options.OpenMax,
-            SenderOf = streams.SenderOf,
-            Retention = store.Retention,
-            IsolatesSuspects = options.IsolateSuspects,
-            Subjects = options.Subjects,
-            AllowsGaps = options.AllowGaps,
-        };
-        ulong run = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
-        _shared = new SharedMember(new QueueMember(run, store.Subject, settings, isGroup: store is GroupTopic), bus.Options.Time, bus.Client.Time);
+        _bus = bus;
+        _options = options;
+        _store = store;
+        _awaitsHandlers = awaitsHandlers;
+        _loop = new MemberLoop(bus, topic, options, store, awaitsHandlers) { OnCancelled = Cancel };
+        _shared = _loop.Shared;
         _abort = bus.Client.Time.StartTimeout(Timeout.InfiniteTimeSpan);
-        _hold = store is GroupTopic group ? new GroupHold(bus, streams, group, _shared, options.DeadLetterTopic) : null;
-        _gaps = new GapGuard(bus, streams, options, _shared);
-        ContentLoader loader = new(bus, streams, store, _shared, _gaps, options.AllowGaps);
-        _records = new RecordExchange(bus, streams, store, _shared, options.Group);
-        _purges = new PurgedJobs(streams, options, _shared);
-        _restore = new RestoreCheck(bus.Client);
-        _room = new RoomCheck(bus.Client, topic);
-        if (_hold is null && bus.Client.Cluster.NameOf(bus.Client.Identity) is { } name && bus.Client.IsKeptFor(topic, name))
+        if (options.Group is null && bus.Client.Cluster.NameOf(bus.Client.Identity) is { } name && bus.Client.IsKeptFor(topic, name))
         {
             bus.Report(BusNoticeKind.NotReleased, topic, null,
                 "The topic keeps its messages until this client is done, but a consumer without a group releases none. Name a group instead.");
@@ -72,17 +46,7 @@ public sealed class Consumer : IAsyncDisposable
         }
 
         _end = new Lazy<Task>(EndAsync);
-        _running = Task.WhenAll(
-            Run(ending => TickAsync(new ConsumerWatch(bus, topic, options, store as GroupTopic, _shared), ending)),
-            Run(_records.FollowAsync),
-            Run(_records.CatchUpAsync),
-            Run(_purges.SweepAsync),
-            Run(ending => _records.StoreAsync(ending, _abort.Token)),
-            Run(new JobReader(bus, streams, store, _shared, options, _gaps).RunAsync),
-            Run(loader.FetchWantedAsync),
-            Run(loader.CollectLargeAsync),
-            _hold is null ? Task.CompletedTask : Run(_hold.RunAsync),
-            Run(new DeadLetterWriter(bus, options, _shared, _hold).RunAsync));
+        _running = Task.Run(() => _loop.RunAsync(_abort.Token));
     }
 
     /// <summary>Waits for a job, and returns it with as many more as are ready. No two of them have the same key.</summary>
@@ -100,25 +64,30 @@ public sealed class Consumer : IAsyncDisposable
     /// <exception cref="BftException">The progress could not be saved, so acknowledged jobs may come again too.</exception>
     public ValueTask DisposeAsync() => new(_end.Value);
 
-    internal void Ack(Job job) => End(job, dispatcher => dispatcher.Ack(job.Delivery));
+    internal void Ack(Job job) => End(job, static (worker, delivery) => worker.Ack(delivery));
 
-    /// <summary>One millisecond is added, because the member's clock has no fractions and no job may come early.</summary>
-    internal void Fail(Job job, string reason, TimeSpan? retryAfter) => End(job, dispatcher => dispatcher.Fail(
-        job.Delivery, reason, retryAfter is not { } delay ? null : delay > TimeSpan.Zero ? (long)delay.TotalMilliseconds + _shared.WallLagMs + 1 : 0));
+    internal void Fail(Job job, string reason, TimeSpan? retryAfter) =>
+        End(job, (worker, delivery) => worker.Fail(delivery, reason, (long?)retryAfter?.TotalMilliseconds));
 
-    internal void Release(Job job) => End(job, dispatcher => dispatcher.Release(job.Delivery));
+    internal void Release(Job job) => End(job, static (worker, delivery) => worker.Release(delivery));
 
-    internal void Extend(Job job) => _shared.Change(member => member.Dispatcher.Extend(job.Delivery));
+    internal void Extend(Job job) => _shared.Change(member => member.Worker.Extend(job.Delivery));
 
-    private void End(Job job, Action<Dispatcher> end)
+    private void End(Job job, Action<Worker, JobDelivery> end)
     {
-        _room.OnJob();
-        _shared.Use(member =>
+        bool needsTurn;
+        lock (_shared.Gate)
         {
-            end(member.Dispatcher);
-            return _delivered.Remove(job);
-        });
-        _shared.Wake();
+            Worker worker = _shared.Now().Worker;
+            end(worker, job.Delivery);
+            _delivered.Remove(job);
+            needsTurn = worker.NeedsTurn;
+        }
+
+        if (needsTurn)
+        {
+            _shared.Changed.Set();
+        }
     }
 
     private async Task<IReadOnlyList<Job>> FetchWantedAsync(int count, CancellationToken cancellationToken)
@@ -135,32 +104,27 @@ public sealed class Consumer : IAsyncDisposable
         }
     }
 
-    /// <summary>An expired job or a duplicate is claimed like any other, so that only one member drops and reports it.</summary>
+    /// <summary>A job expires by its worker's clock, and the worker may hear of a purge before its leader does.</summary>
     private bool Skips(Job job)
     {
-        if (job.Delivery.IsDuplicate)
+        bool isSkipped = job.Counter <= _bus.Client.LastPurgeOf(job.Topic)?.Counter || _bus.SkipsAsExpired(job);
+        if (isSkipped)
         {
-            _bus.ReportDuplicate(job);
-            Ack(job);
-            return true;
+            End(job, static (worker, delivery) => worker.Skip(delivery));
         }
 
-        if (_bus.SkipsAsExpired(job))
-        {
-            End(job, dispatcher => dispatcher.Skip(job.Delivery));
-            return true;
-        }
-
-        return false;
+        return isSkipped;
     }
 
-    /// <summary>The member claims jobs only for callers that wait, and tells the other members how many those are.</summary>
+    /// <summary>The worker asks for jobs only for callers that wait.</summary>
     private async Task<List<Job>> TakeAsync(int count, CancellationToken cancellationToken)
     {
         int demand = 0;
+        List<Job> jobs = [];
         try
         {
-            return await _shared.WhenAsync(TryTake, isChore: false, cancellationToken).ConfigureAwait(false);
+            await _loop.Deliverable.WaitUntilAsync(_shared.Gate, TryTake, cancellationToken).ConfigureAwait(false);
+            return jobs;
         }
         catch (Exception error) when (error == _shared.Failure)
         {
@@ -169,121 +133,71 @@ public sealed class Consumer : IAsyncDisposable
         }
         finally
         {
-            _ = demand == 0 ? 0 : _shared.Use(member => member.Dispatcher.Demand -= demand);
+            if (demand > 0)
+            {
+                _shared.Change(member => member.Worker.Demand -= demand);
+            }
         }
 
-        List<Job>? TryTake(QueueMember member)
+        bool TryTake()
         {
-            ObjectDisposedException.ThrowIf(_isDisposed, this);
-            List<Job>? jobs = null;
-            while (!(jobs?.Count >= count) && member.TryTake() is { } next)
+            cancellationToken.ThrowIfCancellationRequested();
+            _shared.ThrowIfFailed();
+            Worker worker = _shared.Now().Worker;
+            ObjectDisposedException.ThrowIf(worker.IsStopping, this);
+            while (jobs.Count < count && worker.TryTake() is { } next)
             {
-                Job job = new(this, next, (ReceivedMessage)next.Content);
-                next.Handle = job;
+                Job job = new(this, next);
                 _delivered.Add(job);
-                (jobs ??= []).Add(job);
+                jobs.Add(job);
             }
 
-            int change = (jobs is null ? count : 0) - demand;
-            (member.Dispatcher.Demand, demand) = (member.Dispatcher.Demand + change, demand + change);
-            if (change > 0)
+            int wanted = jobs.Count == 0 ? count : 0;
+            worker.Demand += wanted - demand;
+            demand = wanted;
+            if (worker.NeedsTurn)
             {
-                _shared.Wake();
+                _shared.Changed.Set();
             }
 
-            return jobs;
+            return jobs.Count > 0;
         }
     }
 
-    private Task Run(Func<CancellationToken, Task> loop) => Task.Run(async () =>
+    /// <param name="late">The delivery whose time has ended, or null to cancel all.</param>
+    private void Cancel(JobDelivery? late)
     {
-        try
+        if (late?.Handle is not Job job)
         {
-            await loop(_ending.Token).ConfigureAwait(false);
+            foreach (Job running in _shared.Use(_ => _delivered.ToArray()))
+            {
+                running.Cancel();
+            }
+
+            return;
         }
-        catch (Exception error)
-        {
-            if (!_ending.IsCancellationRequested)
-            {
-                _shared.Fail(error);
-                await _ending.CancelAsync().ConfigureAwait(false);
-                CancelDeliveries();
-            }
-        }
-    });
 
-    private void CancelDeliveries() => Array.ForEach(_shared.Use(_ => _delivered.ToArray()), job => job.Cancel());
-
-    private async Task TickAsync(ConsumerWatch watch, CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            await _shared.WhenTickIsDueAsync(cancellationToken).ConfigureAwait(false);
-            if (_store is GroupTopic)
-            {
-                _restore.ThrowIfRestored();
-            }
-
-            // Only a consumer with a handler tries again, and it does not interrupt a job for that.
-            if (_awaitsHandlers && _shared.Use(_ => _delivered.Count == 0))
-            {
-                _room.ThrowIfNoRoom();
-            }
-
-            _purges.Check();
-            _gaps.Check();
-            foreach (Job late in _shared.Tick().Select(delivery => (Job)delivery.Handle!))
-            {
-                late.Cancel();
-                _shared.Use(_ => _delivered.Remove(late));
-                _bus.Report(BusNoticeKind.Overrun, late.Topic, late.Position, FormattableString.Invariant(
-                    $"Delivery {late.DeliveryCount} of the job {late.Position} has taken more than {_options.AckWait.TotalSeconds:0.###} s. ")
-                    + (_awaitsHandlers ? "Its handler was told to stop, and the job waits until it has." : "It counts as failed."));
-            }
-
-            watch.Check();
-        }
+        job.Cancel();
+        _shared.Use(_ => _delivered.Remove(job));
+        _bus.Report(BusNoticeKind.Overrun, job.Topic, job.Position, FormattableString.Invariant(
+            $"Delivery {job.DeliveryCount} of the job {job.Position} has taken more than {_options.AckWait.TotalSeconds:0.###} s. ")
+            + (_awaitsHandlers ? "Its handler was told to stop, and the job waits until it has." : "It counts as failed."));
     }
 
     private async Task EndAsync()
     {
-        _shared.Change(_ => _isDisposed = true);
-        CancelDeliveries();
-        _abort.CancelAfter(LastRecordTimeout);
-        try
-        {
-            // Dead letters that are on their way are given time, so that they are not published twice.
-            await _shared.UntilAsync(member => member.Dispatcher.DeadLetters.Count == 0, isChore: true, _abort.Token)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await _ending.CancelAsync().ConfigureAwait(false);
-            await _running.ConfigureAwait(false);
-            if (!_records.IsInOrder)
-            {
-                throw _shared.Failure ?? new OperationCanceledException();
-            }
+        _shared.Change(member => member.Worker.Stop());
+        _loop.Deliverable.Set();
+        Cancel(null);
+        _abort.CancelAfter(StopTimeout);
+        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _store.DisposeAsync().ConfigureAwait(false);
 
-            if (_shared.Use(member => member.End()) is { } last)
-            {
-                await _records.StoreAsync(last, _abort.Token).ConfigureAwait(false);
-                await (_hold?.ReportLastAsync() ?? Task.CompletedTask).ConfigureAwait(false);
-            }
-        }
-        catch (Exception) when (_hasThrownFailure)
+        // Without results, only the news that this member leaves is lost. A caller that knows of a failure needs no second error.
+        if (_shared.Use(member => member.Worker.HasUnsavedWork) && !_hasThrownFailure)
         {
-            // The caller has been told why the consumer stopped, and this error would hide that one.
-        }
-        catch (OperationCanceledException) when (!_shared.Use(member => member.HasUnsavedWork))
-        {
-            // Only the news that this member leaves is lost, and the others find that out by themselves.
-        }
-        catch (OperationCanceledException)
-        {
+            _shared.ThrowIfFailed();
             throw new ReplyTimeoutException("The consumer's last progress was not certified in time, so acknowledged jobs may come again.");
-        }
-        finally
-        {
-            await (_hold?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
-            await _store.DisposeAsync().ConfigureAwait(false);
         }
     }
 }

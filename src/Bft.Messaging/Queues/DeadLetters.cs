@@ -13,13 +13,15 @@ internal static class DeadLetters
 {
     private const int ReasonLengthMax = 200;
 
+    public static string Shorten(string reason) => reason[..Math.Min(reason.Length, ReasonLengthMax)];
+
     /// <summary>The content is left out if it is too large, or was encrypted and must not become readable.</summary>
     public static Message Of(ReceivedMessage job, int deliveries, string reason, string? group, ClusterLimits limits)
     {
         MessageHeader[] origin =
         [
             // The reason may quote the job, so it is left out for an encrypted one too.
-            Header("dead-reason", job.IsEncrypted ? "An encrypted job failed." : reason[..Math.Min(reason.Length, ReasonLengthMax)]),
+            Header("dead-reason", job.IsEncrypted ? "An encrypted job failed." : Shorten(reason)),
             Header(LetterSources.TopicHeader, job.Topic.Name),
             Header(LetterSources.PositionHeader, job.Position.ToString()),
             Header("dead-sender", job.Sender.ToString()),

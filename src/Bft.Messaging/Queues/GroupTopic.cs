@@ -43,6 +43,9 @@ internal sealed class GroupTopic : IProgressStore
 
     public string Subject { get; }
 
+    /// <summary>Q3: whether it passes on only records that every later leader will find.</summary>
+    public bool IsForLeader { get; init; }
+
     /// <summary>The patterns of the member that writes here, or null for all jobs.</summary>
     public IReadOnlyList<string>? Subjects { get; init; }
 
@@ -54,7 +57,7 @@ internal sealed class GroupTopic : IProgressStore
 
     public GroupRetention Retention { get; }
 
-    public int PayloadBytesMax => Math.Min(PartBytesMax, _client.Cluster.Limits.MessageBytesMax - 256);
+    public int PayloadBytesMax => Math.Min(PartBytesMax, _client.Cluster.Limits.MessageBytesMax - 320);
 
     public static string SubjectOf(Topic jobs) => Sha256.Hash(Encoding.UTF8.GetBytes(jobs.Name)).ToString()[..32];
 
@@ -77,7 +80,8 @@ internal sealed class GroupTopic : IProgressStore
         try
         {
             List<Task> certified = [];
-            foreach (Message part in record.Parts.Select(part => new Message(part) { Subject = Subject, Headers = SubjectClaim.HeadersOf(record.Claim) }))
+            MessageHeader[] headers = [.. SubjectClaim.HeadersOf(record.Claim) ?? [], .. record.Term.Headers];
+            foreach (Message part in record.Parts.Select(part => new Message(part) { Subject = Subject, Headers = headers }))
             {
                 certified.Add((await _publisher.SendAsync(part, cancellationToken).ConfigureAwait(false)).Certified);
             }
@@ -129,7 +133,7 @@ internal sealed class GroupTopic : IProgressStore
     }
 
     public async Task CatchUpAsync(CancellationToken cancellationToken) =>
-        await PassAsync(await TopicStreams.HeadAsync(_client, _topic, cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+        await PassAsync(await _client.GetQuorumHeadAsync(_topic, cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
 
     public ValueTask DisposeAsync() => _publisher?.DisposeAsync() ?? ValueTask.CompletedTask;
 
@@ -142,7 +146,7 @@ internal sealed class GroupTopic : IProgressStore
         }
 
         // Snapshots make up for what retention deletes here, so the gaps are no news for the application.
-        SubscriptionOptions options = new() { StartAt = start, KnownEnd = head, IgnoreOrder = true };
+        SubscriptionOptions options = new() { StartAt = start, KnownEnd = head, IgnoreOrder = true, RequireQuorum = IsForLeader };
         await foreach (TopicEvent next in _client.ReadAsync(_topic, options, cancellationToken).ConfigureAwait(false))
         {
             foreach (SlotsSkipped gap in next.Gaps)
@@ -178,7 +182,7 @@ internal sealed class GroupTopic : IProgressStore
             Delivery next = batch[index];
             GroupMessage message = new(
                 stream, batch.Sequence.Value, next.Message.Subject ?? "", next.Message.Payload, batch.BodyLength / batch.Count,
-                SubjectClaim.In(next.Message));
+                SubjectClaim.In(next.Message), TermHeader.In(next.Message));
             sink.OnMessage(message, (next.Publisher, next.MessagePosition), isLive);
         }
 

@@ -9,13 +9,20 @@ public sealed class Job : ReceivedMessage
 {
     private readonly Consumer _consumer;
     private readonly CancellationTokenSource _cancellation = new();
-    private volatile bool _isGivenBack;
+    private bool _hasEnded;
 
-    internal Job(Consumer consumer, JobDelivery delivery, ReceivedMessage message)
-        : base(message, message.Error)
+    internal Job(Consumer consumer, JobDelivery delivery)
+        : base(MessageOf(delivery), MessageOf(delivery).Error)
     {
-        (_consumer, Delivery, DeliveryCount) = (consumer, delivery, delivery.Number);
-        IsRedelivery |= DeliveryCount > 1 || delivery.Claim.Origin is not null;
+        _consumer = consumer;
+        Delivery = delivery;
+        DeliveryCount = delivery.Number;
+        IsRedelivery |= DeliveryCount > 1 || delivery.Offer.IsRetry;
+
+        // Only some ways to a worker could prove a position, so none shows it.
+        OrderPosition = null;
+        delivery.Handle = this;
+        delivery.IsSecret = IsEncrypted;
     }
 
     /// <summary>The number of this delivery, from 1. After a crash it can count a delivery that never happened.</summary>
@@ -29,7 +36,7 @@ public sealed class Job : ReceivedMessage
     /// <summary>Marks the job as done, however late. It does nothing after a nak or term of this delivery.</summary>
     public override Task AckAsync(CancellationToken cancellationToken = default)
     {
-        if (!_isGivenBack)
+        if (!Interlocked.Exchange(ref _hasEnded, true))
         {
             _consumer.Ack(this);
         }
@@ -41,7 +48,7 @@ public sealed class Job : ReceivedMessage
     /// <remarks>The delay outlasts a restart. After <see cref="ConsumeOptions.MaxDeliver"/> deliveries it becomes a dead letter, with this reason.</remarks>
     public Task NakAsync(TimeSpan delay = default, string reason = "The consumer gave the job back.")
     {
-        _isGivenBack = true;
+        _hasEnded = true;
         _consumer.Fail(this, reason, delay);
         return Task.CompletedTask;
     }
@@ -49,13 +56,16 @@ public sealed class Job : ReceivedMessage
     /// <summary>Makes the job a dead letter at once, because another try cannot help.</summary>
     public Task TermAsync(string reason)
     {
-        _isGivenBack = true;
+        _hasEnded = true;
         _consumer.Fail(this, reason, retryAfter: null);
         return Task.CompletedTask;
     }
 
     /// <summary>Begins <see cref="ConsumeOptions.AckWait"/> again, for a job that takes long.</summary>
     public void ReportProgress() => _consumer.Extend(this);
+
+    /// <summary>A job comes from this process's own leader, or was verified or loaded here.</summary>
+    internal static ReceivedMessage MessageOf(JobDelivery delivery) => (delivery.Content as JobContent)?.Message ?? (ReceivedMessage)delivery.Content!;
 
     /// <summary>The application's callbacks run on another thread, and their exceptions are its own business.</summary>
     internal void Cancel() => _ = _cancellation.CancelAsync();

@@ -8,15 +8,11 @@ internal static class JobDecoder
     /// <summary>About what the objects of a message take beside its bytes.</summary>
     private const int OverheadBytes = 512;
 
-    /// <summary>Only what is not encrypted counts, because all members must agree, whether or not they can open the message.</summary>
-    public static int PartitionOf(in Delivery delivery) => Partitions.Of(
-        delivery.Message.Key.IsEmpty ? Envelope.TransferIn(delivery.Message) : delivery.Message.Key.Span, delivery.MessagePosition);
-
     public static JobRange RangeOf(in Delivery delivery) =>
         JobId.Of(delivery.MessagePosition).Range(endsBatch: delivery.Position == delivery.Batch.Count - 1);
 
-    /// <summary>Returns null for a part of a large message, which is no job. The content of a large message is null.</summary>
-    public static (JobFacts Facts, ReceivedMessage? Content)? Decode(MessageBus bus, in Delivery delivery)
+    /// <summary>Returns null for a part of a large message, which is no job.</summary>
+    public static (JobFacts Facts, JobContent Content)? Decode(MessageBus bus, in Delivery delivery, BatchProof? proof)
     {
         if (!Envelope.TransferIn(delivery.Message).IsEmpty && Envelope.Read(delivery.Message, out Envelope envelope) is null
             && envelope.Part is not null)
@@ -26,14 +22,16 @@ internal static class JobDecoder
 
         ReceivedMessage message = MessageDecoder.DecodeWhole(bus, delivery);
         int bytes = message.Payload.Length + message.Key.Length + message.Headers.Sum(header => header.Name.Length + header.Value.Length);
+
+        // The outer key of an encrypted message names its sender, so an encrypted key counts only within that sender's jobs.
+        ulong key = message.Key.IsEmpty ? 0 : Math.Max(Hashes.Of(message.Key.Span) ^ Hashes.Mix(Hashes.Of(delivery.Message.Key.Span)), 1);
         JobFacts facts = new(
             JobId.Of(delivery.MessagePosition),
             DueMs: message.Envelope.Due?.ToUnixTimeMilliseconds() ?? 0,
-            Key: message.Key.IsEmpty ? 0 : Math.Max(Partitions.HashOf(message.Key.Span), 1),
-            Bytes: OverheadBytes + (message.IsLarge ? 0 : bytes),
-            (byte)PartitionOf(delivery),
+            key,
+            Bytes: OverheadBytes + bytes,
             EndsBatch: delivery.Position == delivery.Batch.Count - 1,
             message.IsLarge);
-        return (facts, message.IsLarge ? null : message);
+        return (facts, new JobContent(message, proof));
     }
 }

@@ -7,12 +7,9 @@ namespace Bft.Messaging;
 /// <summary>Lets a consumer outlast the time in which its own disk is full.</summary>
 internal static class LocalDisk
 {
-    /// <summary>The token ends only the wait for room. A consumer that stops has a last record to write, however late it is.</summary>
     public static Task RetryAsync(MessageBus bus, Topic topic, Func<Task> write, CancellationToken cancellationToken) =>
-        cancellationToken.IsCancellationRequested
-            ? write()
-            : new Retry(Backoff.Background, bus.Client.Time) { When = DiskException.IsNoRoom, OnFailed = full => Report(bus, topic, full) }
-                .RunAsync(_ => write(), cancellationToken);
+        new Retry(Backoff.Background, bus.Client.Time) { When = DiskException.IsNoRoom, OnFailed = full => Report(bus, topic, full) }
+            .RunAsync(_ => write(), cancellationToken);
 
     public static Task WaitForRoomAsync(MessageBus bus, Topic topic, Exception cause, CancellationToken cancellationToken)
     {

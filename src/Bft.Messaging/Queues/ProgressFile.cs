@@ -15,7 +15,7 @@ internal sealed class ProgressFile : IProgressStore
 
     private readonly DirectoryLock _lock;
     private readonly string _folder;
-    private readonly IReadOnlyList<byte[]> _saved;
+    private readonly Topic _jobs;
 
     // Snapshots name the records that they cover, so this process's numbers must not be taken for an earlier one's.
     private readonly StreamKey _stream = new(BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))), 0);
@@ -30,11 +30,11 @@ internal sealed class ProgressFile : IProgressStore
     public ProgressFile(string folder, string name, Topic jobs)
     {
         (_folder, Subject) = (folder, GroupTopic.SubjectOf(jobs));
+        _jobs = jobs;
         _lock = DirectoryLock.TryTake(folder) ?? throw new CursorInUseException(name, folder);
         try
         {
-            _saved = Read(folder, jobs);
-            if (_saved.Count == 0)
+            if (Read(folder, jobs).Count == 0)
             {
                 // Deleting the snapshot is the way to start over, so the changes must not outlive it.
                 FileDisk.At(folder).DeleteIfPresent(ChangesName);
@@ -120,7 +120,7 @@ internal sealed class ProgressFile : IProgressStore
     public Task FollowAsync(IRecordSink sink, CancellationToken cancellationToken)
     {
         _sink = sink;
-        foreach (byte[] record in _saved)
+        foreach (byte[] record in Read(_folder, _jobs))
         {
             PassOn(record, isLive: false);
         }

@@ -7,8 +7,6 @@ namespace Bft.Messaging;
 /// <summary>Work queues and bounded channels.</summary>
 public static class QueueExtensions
 {
-    private static readonly TimeSpan NoRoomPause = TimeSpan.FromSeconds(20);
-
     /// <summary>Opens a consumer, from which jobs can be fetched in batches.</summary>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
     /// <exception cref="PolicyException">
@@ -45,7 +43,6 @@ public static class QueueExtensions
     /// A handler that returns acknowledges its job, unless it has called nak or term. One that throws gives the job back.
     /// A job with an <see cref="ReceivedMessage.Error"/> becomes a dead letter without reaching a handler. A handler's
     /// token is its job's <see cref="Job.CancellationToken"/>. The job comes again only when the handler has ended.
-    /// While the witnesses have no room for more calls of this key, it reports <see cref="BusNoticeKind.NoRoom"/> and waits.
     /// </remarks>
     /// <exception cref="WorkerSetupException">A handler has thrown it.</exception>
     /// <inheritdoc cref="OpenConsumerAsync(MessageBus, string, ConsumeOptions?)"/>
@@ -55,33 +52,10 @@ public static class QueueExtensions
     {
         ArgumentNullException.ThrowIfNull(handler);
         options ??= new ConsumeOptions();
-        while (true)
+        Consumer consumer = await OpenAsync(bus, topic, options, awaitsHandlers: true, cancellationToken).ConfigureAwait(false);
+        await using (consumer.ConfigureAwait(false))
         {
-            Task<Consumer> opening = OpenAsync(bus, topic, options, awaitsHandlers: true, cancellationToken);
-            await ReportNoRoomAsync(bus, topic, opening).ConfigureAwait(false);
-            Consumer consumer = await opening.ConfigureAwait(false);
-            HandlerLoop loop = new(consumer, options, handler);
-            try
-            {
-                await using (consumer.ConfigureAwait(false))
-                {
-                    await loop.RunAsync(cancellationToken).ConfigureAwait(false);
-                    return;
-                }
-            }
-            catch (BftException error) when (error is SubscriptionRefusedException { IsOutOfCalls: true } or PublishRefusedException { IsOutOfCalls: true })
-            {
-                bus.Report(BusNoticeKind.NoRoom, new Topic(topic), null, $"{error.Message} This worker waits, and tries again.");
-            }
-
-            if (loop.Handled >= options.StopAfter)
-            {
-                return;
-            }
-
-            // It has closed all its calls, because workers that each held a few would keep one another from starting.
-            options = options with { StopAfter = options.StopAfter - loop.Handled };
-            await Task.Delay(NoRoomPause * (0.5 + Random.Shared.NextDouble()), bus.Client.Time, cancellationToken).ConfigureAwait(false);
+            await new HandlerLoop(consumer, options, handler).RunAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -115,22 +89,6 @@ public static class QueueExtensions
         GroupTopic Open(string name) => new(bus.Client, publisher.Topic, name, isMember: false);
     }
 
-    /// <summary>The opening reads the directory, and tries again by itself while the witnesses refuse that.</summary>
-    private static async Task ReportNoRoomAsync(MessageBus bus, string topic, Task opening)
-    {
-        while (!opening.IsCompleted)
-        {
-            await opening.WaitAsync(TimeSpan.FromSeconds(2), bus.Client.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-
-            // One refusal explains an opening that is late, because a crowd of workers also makes witnesses slow to answer.
-            if (!opening.IsCompleted && RoomCheck.WhyNoRoom(bus.Client, witnesses: 1) is { } why)
-            {
-                bus.Report(BusNoticeKind.NoRoom, new Topic(topic), null, $"This worker waits, because {why}");
-                return;
-            }
-        }
-    }
-
     /// <summary>Refuses a group whose topic could delete jobs that have not run. The directory must be up to date.</summary>
     private static void RequireKeptJobs(BftClient client, Topic jobs, GroupTopic records, ConsumeOptions options)
     {
@@ -149,6 +107,7 @@ public static class QueueExtensions
         MessageBus bus, string topic, ConsumeOptions options, bool awaitsHandlers, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(bus);
+        using NoRoomNotices opening = new(bus, new Topic(topic));
         if (options.Group is { Length: > 0 } name)
         {
             options = options with { Group = await bus.Client.FindGroupAsync(name, cancellationToken).ConfigureAwait(false) };
@@ -166,7 +125,7 @@ public static class QueueExtensions
 
         DeadLetters.ThrowIfExposed(bus.Client.Cluster, jobs, dead);
         IProgressStore store = options.Group is { } group
-            ? new GroupTopic(bus.Client, jobs, group, isMember: true) { Subjects = options.Subjects }
+            ? new GroupTopic(bus.Client, jobs, group, isMember: true) { Subjects = options.Subjects, IsForLeader = true }
             : new ProgressFile(bus.FolderFor("consumers", jobs, options.Name), options.Name, jobs);
         try
         {

@@ -38,6 +38,21 @@ public sealed class GroupTests
         Assert.Contains("'consume' is 2 messages behind", (await cluster.OkAsync("lag", "jobs", "--name", "consume")).Output, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_worker_that_gets_no_job_from_its_leader_does_not_blame_the_witnesses()
+    {
+        using TestCluster cluster = new();
+        await File.AppendAllTextAsync(cluster.Yaml, "  group/mill: {publish: [client], read: ['*']}\n");
+        await cluster.StartAsync(0, 1, 2, 3);
+        await cluster.OkAsync("publish", "jobs", "-m", "first");
+        using BftProcess leader = BftProcess.Start("consume", "jobs", "--group", "mill", "--raw", "--cluster", cluster.Yaml);
+        await leader.SeenAsync("first");
+
+        BftResult result = await cluster.RunAsync("consume", "jobs", "--group", "mill", "--timeout", "4");
+
+        Assert.Contains("no job arrived for 4 s", result.Error, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("dead retry mill", 1, "either the ids of dead letters or --all")]
     [InlineData("dead remove mill 3fa9 --all", 1, "either the ids of dead letters or --all")]

@@ -29,8 +29,8 @@ internal sealed class ProgressRecordTarget() : Target<ProgressRecord?>("progress
     public override IEnumerable<Seed> Seeds()
     {
         (StreamId stream, StreamKey key) = (World.Batches[0].Reference.Stream, StreamKey.Of(World.Batches[0].Reference.Stream));
-        MemberState member = new() { Run = 7, Number = 3, TimeMs = 1_800_000_000_000, Held = 0xff, Capacity = 4, Dropped = [9] };
-        Mark mark = new(Count: 2, Version: 1, Holder: 7, DueMs: 1_800_000_001_000, Partition: 5, Suspicion.Crashed);
+        MemberState member = new() { Run = 7, Number = 3, TimeMs = 1_800_000_000_000, IsLeading = true };
+        Mark mark = new(Count: 2, Version: 1, Holder: 7, DueMs: 1_800_000_001_000, Suspicion.Crashed);
         Origin origin = new(new MessagePosition(stream, new Sequence(1), 2));
         ProgressSection section = new(
             Subject,
@@ -47,7 +47,7 @@ internal sealed class ProgressRecordTarget() : Target<ProgressRecord?>("progress
             .. Edges.Of("changes", Encode(new(member, [section])), 2),
             .. Edges.Of("snapshot", Encode(new(member, [section with { Version1 = old }, section with { Subject = new('f', 32) }], scope))),
             .. Edges.Of("compressed", Encode(new(member, [section with { Finished = many }]))),
-            new("highest-numbers", Encode(new(member with { Capacity = Mark.NumberMax, Prefetch = Mark.NumberMax }, [highest]))),
+            new("highest-numbers", Encode(new(member with { Number = long.MaxValue, TimeMs = SectionCodec.TimeMsMax }, [highest]))),
         ];
 
         static byte[] Encode(ProgressRecord record) => RecordCodec.Encode(record, int.MaxValue)[0];
@@ -77,11 +77,12 @@ internal sealed class ProgressRecordTarget() : Target<ProgressRecord?>("progress
                 "The progress differs once it is passed on.");
         }
 
-        QueueMember member = new(run: 1, Subject, new QueueSettings(MaxAckPending: 4, MaxDeliver: 3, AckWaitMs: null, AwaitsHandlers: true), isGroup: true);
-        member.OnHistoryRead(hasJobs: true);
-        member.OnMessage(MessageOf(input), isLive: true);
-        member.OnTick();
-        OracleException.Require(member.TryTakeRecord() is not null && member.End() is not null, "A member that has read this record cannot write.");
+        QueueSettings settings = new(MaxAckPending: 4, MaxDeliver: 3, AckWaitMs: null, AwaitsHandlers: true) { IsGroup = true };
+        Leader leader = new(run: 1, Subject, settings, new MemberClock()) { MayClaim = true };
+        leader.OnMessage(MessageOf(input), isLive: false);
+        leader.OnHistoryRead(hasJobs: true);
+        leader.Advance();
+        OracleException.Require(leader.TryTakeRecord() is not null, "A member that has read this record cannot claim a term.");
         return Outcome.Accepted.With(record.Snapshot is null ? "changes" : "snapshot").Sized(record.Sections.Count)
             .Sized(record.Sections.Sum(section => section.Finished.Count())).Sized(record.Sections.Sum(section => section.Marks.Count()));
     }

@@ -124,6 +124,25 @@ public sealed class DeadLetterRightsTests : DirectoryTest
     }
 
     [Fact]
+    public async Task M3_a_leader_passes_no_letter_to_a_worker_that_may_not_read_it()
+    {
+        await ChangeAsync(edit => edit.SetGroup(new DirectoryGroup("repair", ["ann", "ben"])));
+        MessageBus ann = Start("ann"), ben = Start("ben");
+        ConsumeOptions repair = new() { Group = "repair", StopAfter = 1 };
+        await FailAsync(ann, Payroll, "salary");
+        await using Consumer leader = await ann.OpenConsumerAsync(Letters, repair, Limit);
+        GroupAdmin admin = new(ann, "repair");
+        await UntilAsync(async () => (await admin.GetStatusAsync(Letters, Limit)).Topics[0].Members.Count == 1);
+
+        CursorGapException stop = await Assert.ThrowsAsync<CursorGapException>(
+            () => ben.ConsumeAsync(Letters, (_, _) => Task.CompletedTask, repair, Limit));
+
+        Assert.True(stop.Gap.IsWithheld);
+        Job job = (await leader.FetchAsync(1, Limit))[0];
+        Assert.Equal(("salary", 1), (job.GetText(), job.DeliveryCount));
+    }
+
+    [Fact]
     public async Task M3_a_member_that_may_not_read_a_topic_gets_none_of_its_parked_copies()
     {
         await ChangeAsync(edit => edit.KeepUntilDone(Payroll, ["mill"]));

@@ -56,18 +56,6 @@ public sealed class GroupStartTests : DirectoryTest
         Assert.Empty(left.Finished);
     }
 
-    [Fact]
-    public void A_dropped_member_is_named_until_another_run_continues_its_stream()
-    {
-        Membership members = new(run: 1, new MemberClock());
-        members.OnRecord(default, new MemberState { Dropped = [2] }, isLive: false);
-        members.OnRecord(default, new MemberState { Run = 2, Number = 1 }, isLive: false);
-        Assert.Equal([2UL], members.DeadWriters);
-
-        members.OnRecord(default, new MemberState { Run = 3, Number = 1 }, isLive: false);
-        Assert.Empty(members.DeadWriters);
-    }
-
     private async Task WorkAsync(MessageBus bus, string expected)
     {
         await using Consumer consumer = await bus.OpenConsumerAsync(Jobs, Mill);

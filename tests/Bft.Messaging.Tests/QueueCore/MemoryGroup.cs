@@ -1,40 +1,60 @@
 namespace Bft.Messaging.Tests;
 
-/// <summary>A group's topic in memory, with a retention by bytes. A test decides when each member reads and writes.</summary>
-internal sealed class MemoryGroup(long retainBytes)
+/// <summary>A group's topic in memory, with a retention by bytes. A test decides who leads, and which workers reach that leader.</summary>
+internal sealed class MemoryGroup(long retainBytes = 4_000_000)
 {
     /// <summary>What a message counts beside its payload. It is generous, so that a short test fills the retention.</summary>
     private const int OverheadBytes = 3000;
 
+    private static readonly string Subject = new('a', 32);
+
     private readonly List<GroupMessage> _messages = [];
+    private readonly MemberClock _clock = new();
     private int _floor;
     private long _bytes;
     private ulong _runs;
 
-    public long NowMs { get; set; }
+    public QueueSettings Settings { get; init; } = Usual;
 
-    public bool AllowsGaps { get; init; }
-
-    public bool IsolatesSuspects { get; init; } = true;
-
-    public int Written => _messages.Count;
+    public static QueueSettings Usual { get; } =
+        new(MaxAckPending: 256, MaxDeliver: 3, AckWaitMs: null, AwaitsHandlers: true) { IsGroup = true, PayloadBytesMax = 256 << 10 };
 
     public bool HasDeleted => _floor > 0;
 
-    public Host Join(char topic = 'a') => new(this, ++_runs, new string(topic, 32), retainBytes);
+    /// <summary>The last message that was written.</summary>
+    public GroupMessage Last => _messages[^1];
 
-    /// <summary>Lets the members exchange records until none has more to say.</summary>
-    public void Settle(params Host[] hosts)
+    public Host Elect() => new(this, ++_runs, Settings with { Retention = new GroupRetention(retainBytes, AgeMs: null) });
+
+    public Worker Hire(int handlers = 256) => new(++_runs, Settings, _clock) { Demand = handlers };
+
+    /// <summary>Lets a leader and some workers act until they have nothing more to say, and then for so long.</summary>
+    public void Run(Host host, long milliseconds, params Worker[] workers)
     {
-        for (int before = -1; before != Written;)
+        for (long endMs = _clock.NowMs + milliseconds; ; Pass(100))
         {
-            before = Written;
-            Array.ForEach(hosts, host => host.Step());
+            for (int quiet = 0; quiet < 3;)
+            {
+                quiet = host.Step(workers) ? 0 : quiet + 1;
+            }
+
+            if (_clock.NowMs >= endMs)
+            {
+                return;
+            }
         }
     }
 
-    private void ApplyRetention()
+    public void Pass(long milliseconds)
     {
+        _clock.NowMs += milliseconds;
+        _clock.WallMs += milliseconds;
+    }
+
+    private void Append(GroupMessage message)
+    {
+        _messages.Add(message);
+        _bytes += message.Bytes;
         while (_bytes > retainBytes)
         {
             _bytes -= _messages[_floor++].Bytes;
@@ -45,67 +65,79 @@ internal sealed class MemoryGroup(long retainBytes)
     {
         private readonly MemoryGroup _group;
         private readonly StreamKey _stream;
-        private readonly string _subject;
         private ulong _sequence;
         private int _next;
 
-        public Host(MemoryGroup group, ulong run, string subject, long retainBytes)
+        public Host(MemoryGroup group, ulong run, QueueSettings settings)
         {
-            (_group, _stream, _subject) = (group, new StreamKey(run, 0), subject);
-            QueueSettings settings = new(MaxAckPending: 256, MaxDeliver: 3, AckWaitMs: null, AwaitsHandlers: true)
-            {
-                PayloadBytesMax = 256 << 10,
-                Retention = new GroupRetention(retainBytes, AgeMs: null),
-                IsolatesSuspects = group.IsolatesSuspects,
-                AllowsGaps = group.AllowsGaps,
-            };
-            Member = new QueueMember(run, subject, settings, isGroup: true);
-            Member.Dispatcher.Demand = 256;
+            _group = group;
+            _stream = new StreamKey(run, 0);
+            Leader = new Leader(run, Subject, settings, group._clock) { MayClaim = true };
             Read(isLive: false);
-            Member.OnHistoryRead(hasJobs: true);
+            Leader.OnHistoryRead(hasJobs: true);
+            Leader.Advance();
         }
 
-        public QueueMember Member { get; }
+        public Leader Leader { get; }
 
-        public void Step()
+        /// <summary>Whether it can neither read nor search, although it still reaches its workers.</summary>
+        public bool IsDeaf { get; set; }
+
+        /// <summary>Returns true if a frame or a record was sent.</summary>
+        public bool Step(Worker[] workers)
         {
-            Read(isLive: true);
-            Member.OnCaughtUp(Member.CatchUps);
-            Store(Next());
+            Leader.OnTimePassed();
+            if (!IsDeaf)
+            {
+                Read(isLive: true);
+                Leader.OnSearched(Leader.Term.Searches);
+            }
+
+            Leader.Advance();
+            bool hasSent = workers.Count(Exchange) > 0;
+            while (Leader.Workers.TryTakeFrame() is var (_, frame))
+            {
+                hasSent |= workers.Any(worker => frame is Greeting greeting ? worker.OnGreeting(greeting, default) : worker.OnAnswer((Answer)frame));
+            }
+
+            return Store(Leader.TryTakeRecord()) || hasSent;
         }
 
-        public OutgoingRecord? Next()
+        private bool Exchange(Worker worker)
         {
-            Member.SetTime(_group.NowMs, _group.NowMs);
-            Member.OnTick();
-            return Member.TryTakeRecord();
+            worker.OnTick();
+            if (worker.Session.TakeLateness() || (worker.Session.Route is not null && worker.Session.Term != Leader.Term.Id))
+            {
+                worker.EndSession();
+            }
+
+            GroupFrame? frame = worker.Session.Route is null ? worker.Session.Knock : worker.TryTakeReport();
+            return frame is not null && Leader.Workers.OnFrame(default, default, frame) && frame is Report;
         }
 
-        public void Store(OutgoingRecord? record)
+        private bool Store(OutgoingRecord? record)
         {
             foreach (byte[] part in record?.Parts ?? [])
             {
-                _group._messages.Add(new GroupMessage(_stream, _sequence++, _subject, part, part.Length + OverheadBytes));
-                _group._bytes += part.Length + OverheadBytes;
+                _group.Append(new GroupMessage(_stream, _sequence++, Subject, part, part.Length + OverheadBytes, Term: record!.Term));
             }
 
-            Member.OnStored();
-            _group.ApplyRetention();
+            Leader.OnStored();
+            return record is not null;
         }
 
-        public void Read(bool isLive)
+        private void Read(bool isLive)
         {
-            Member.SetTime(_group.NowMs, _group.NowMs);
-            for (; _next < _group.Written; _next++)
+            for (; _next < _group._messages.Count; _next++)
             {
                 GroupMessage message = _group._messages[_next];
                 if (_next < _group._floor)
                 {
-                    Member.OnGap(message.Stream, message.Sequence + 1);
+                    Leader.OnGap(message.Stream, message.Sequence + 1);
                 }
                 else
                 {
-                    Assert.True(Member.OnMessage(message, isLive));
+                    Assert.True(Leader.OnMessage(message, isLive));
                 }
             }
         }

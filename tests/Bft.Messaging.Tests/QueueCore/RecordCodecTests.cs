@@ -28,17 +28,23 @@ public sealed class RecordCodecTests
         StreamKey stream = new(1, 2);
         Origin origin = new(new MessagePosition(new StreamId(new Digest(new byte[Digest.Length])), new Sequence(1), 2));
         ProgressRecord record = new(
-            new MemberState { Run = 7, Held = 0xff, Number = 3, TimeMs = 1000, Capacity = 4, Prefetch = 2, IsRollCall = true, Dropped = [9] },
+            new MemberState { Run = 7, IsLeading = true, Number = 3, TimeMs = 1000 },
             [
                 new ProgressSection(
                     Subject,
                     Generation: 0,
                     [new(stream, default, new(2, 0)), new(stream, new(2, 1), new(2, 3))],
-                    [(new(stream, new(2, 0)), new Mark(2, 1, 7, 2000, 5, Suspicion.Crashed)), (new(stream, new(9, 0)), new Mark(0, 0, 0, 2000, 5, Origin: origin))]),
+                    [(new(stream, new(2, 0)), new Mark(2, 1, 7, 2000, Suspicion.Crashed)), (new(stream, new(9, 0)), new Mark(0, 0, 0, 2000, Origin: origin))]),
             ],
             new SnapshotScope(new Dictionary<StreamKey, ulong> { [new(5, 6)] = 12 }, HasAllTopics: true));
 
-        Assert.Equal(Golden, Convert.ToHexStringLower(Assert.Single(RecordCodec.Encode(record, int.MaxValue))));
+        // A leader fills the mask, and writes zeros into the unused fields.
+        string written = Golden
+            .Replace("1a" + "0700000000000000" + "ff00000000000000", "18" + "0700000000000000" + "ffffffffffffffff", StringComparison.Ordinal)
+            .Replace("04" + "02" + "01" + "0900000000000000", "00" + "00" + "00", StringComparison.Ordinal)
+            .Replace("19" + "05", "19" + "00", StringComparison.Ordinal)
+            .Replace("28" + "05", "28" + "00", StringComparison.Ordinal);
+        Assert.Equal(written, Convert.ToHexStringLower(Assert.Single(RecordCodec.Encode(record, int.MaxValue))));
         AssertSame(record, Read([Convert.FromHexString(Golden)]));
     }
 
@@ -102,7 +108,7 @@ public sealed class RecordCodecTests
         for (int i = 0; i < 5; i++)
         {
             changes.Finish(AnyJob().Range(endsBatch: random.Next(3) == 0));
-            changes.SetMark(AnyJob(), new Mark(random.Next(3), random.Next(2), (ulong)random.Next(3), random.Next(2) * 9000, 1, (Suspicion)random.Next(8)));
+            changes.SetMark(AnyJob(), new Mark(random.Next(3), random.Next(2), (ulong)random.Next(3), random.Next(2) * 9000, (Suspicion)random.Next(8)));
         }
 
         return changes.ToSection(Subject);
@@ -129,8 +135,7 @@ public sealed class RecordCodecTests
 
     private static void AssertSame(ProgressRecord expected, ProgressRecord actual)
     {
-        Assert.Equal(expected.Member, actual.Member with { Dropped = expected.Member.Dropped });
-        Assert.Equal(expected.Member.Dropped, actual.Member.Dropped);
+        Assert.Equal(expected.Member, actual.Member);
         Assert.Equal(expected.Snapshot?.Covers, actual.Snapshot?.Covers);
         Assert.Equal(expected.Snapshot?.HasAllTopics, actual.Snapshot?.HasAllTopics);
         Assert.Equal(expected.Sections[0].Finished, Assert.Single(actual.Sections).Finished);

@@ -1,7 +1,7 @@
 namespace Bft.Sim.Groups;
 
 /// <summary>A job's count is that of its deliveries, and <c>MaxDeliver</c> failures make it a dead letter, but no fewer.</summary>
-/// <remarks>A claim is stored before the job runs, so each holder that crashes or is dropped can count a delivery that never was.</remarks>
+/// <remarks>A claim is stored before the job runs, so each holder that crashes or stalls can count a delivery that never was.</remarks>
 internal sealed class DeliveryCounts(GroupRun run) : GroupChecker(run, "thresholds", "delivery-counts")
 {
     private int MaxDeliver => Plan.Settings.MaxDeliver;
@@ -57,6 +57,11 @@ internal sealed class DeliveryCounts(GroupRun run) : GroupChecker(run, "threshol
 
     private int MostDeliveriesOf(JobStory story) => story.Calls.Count + LostHoldersOf(story);
 
-    private int LostHoldersOf(JobStory story) => story.Holders.Count(holder => Run.Checkers.Dropped.Contains(holder)
-        || Run.Checkers.Processes.Exists(process => process.Runs.Contains(holder) && process.HasCrashed));
+    /// <summary>A leader that crashes or stalls may store a late mark for a worker that has left since.</summary>
+    private int LostHoldersOf(JobStory story) => story.Holders
+        .Where(holder => Run.Checkers.Processes.Exists(process => process.Run == holder.Run
+            && (IsLost(process) || (process.EndedAtMs is not null && holder.Writer is { } leader && IsLost(leader)))))
+        .DistinctBy(holder => holder.Count).Count();
+
+    private bool IsLost(ProcessLife process) => process.HasCrashed || process.WasStalled || Run.Checkers.HasMissedRecords;
 }

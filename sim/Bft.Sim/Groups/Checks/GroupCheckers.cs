@@ -15,19 +15,23 @@ internal sealed class GroupCheckers
     public GroupCheckers(GroupRun run)
     {
         (_run, _noLoss, _overruns, _progress, _silence) = (run, new(run), new(run), new(run), new(run));
-        _all =
+        Costs = new Costs(run);
+        Leadership = new Leadership(run);
+        _all = run.Plan.IsForCost ? [_noLoss, new MarkedRepeats(run), _silence, Costs] :
         [
             _noLoss, new KeyOrder(run), _progress, new DurableAcks(run), new MarkedRepeats(run), new NoIdleWorker(run),
             new ExclusiveKeys(run), _overruns, new KeptDelays(run), _silence, new DeliveryCounts(run), new DroppedCopies(run),
+            new TimelyStarts(run), new KeptRuns(run), Leadership,
         ];
     }
+
+    public Costs Costs { get; }
+
+    public Leadership Leadership { get; }
 
     public ModelViolation? Violation { get; private set; }
 
     public List<ProcessLife> Processes { get; } = [];
-
-    /// <summary>The runs that a stored record has declared dead.</summary>
-    public HashSet<ulong> Dropped { get; } = [];
 
     public long Deliveries { get; private set; }
 
@@ -81,8 +85,6 @@ internal sealed class GroupCheckers
 
     public void OnRecord(ProcessLife? writer, ProgressRecord record, int bytes)
     {
-        writer?.Runs.Add(record.Member.Run);
-        Dropped.UnionWith(record.Member.Dropped);
         _progress.OnWritten(bytes, isSnapshot: record.Snapshot is not null);
         Array.ForEach(_all, checker => checker.OnRecord(writer, record));
         foreach (ProgressSection section in record.Sections)
@@ -97,7 +99,7 @@ internal sealed class GroupCheckers
             {
                 JobStory story = topic.Find(id).StoryIn(section.Generation);
                 story.Mark = mark.IsNewerThan(story.Mark) ? mark : story.Mark;
-                story.Holders.Add(mark.Holder);
+                story.Holders.Add((mark.Holder, mark.Count, writer));
             }
         }
     }
@@ -110,10 +112,26 @@ internal sealed class GroupCheckers
         _progress.OnLost(process);
     }
 
+    public void OnStopped(ProcessLife process)
+    {
+        process.StoppedAtMs ??= _run.NowMs;
+        process.IdleSinceMs = null;
+        foreach (HandlerCall call in process.Calls.Where(call => call.Outcome == Outcome.Running))
+        {
+            call.End(Outcome.Interrupted, _run.NowMs);
+        }
+    }
+
     public void OnEnded(ProcessLife process, bool isClean)
     {
-        (process.EndedAtMs, process.HasCrashed, process.IdleSinceMs) = (_run.NowMs, !isClean, null);
-        process.Calls.FindAll(call => call.Outcome == Outcome.Running).ForEach(call => call.End(Outcome.Interrupted, _run.NowMs));
+        OnStopped(process);
+        process.EndedAtMs = _run.NowMs;
+        process.HasCrashed = !isClean;
+        foreach (HandlerCall call in isClean ? [] : process.Calls)
+        {
+            call.OnCrash();
+        }
+
         Array.ForEach(_all, checker => checker.OnEnded(process));
     }
 

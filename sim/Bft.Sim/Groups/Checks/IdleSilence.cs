@@ -19,7 +19,8 @@ internal sealed class IdleSilence(GroupRun run) : GroupChecker(run, "bounded", "
 
     public override void OnTick()
     {
-        if (NowMs < GroupPlan.FaultsEndMs + (Plan.HasStalls ? 20_000 : 0) || Run.Topics.Any(topic => topic.Stories.Any(IsBusy))
+        long faultsEndMs = Plan.IsForCost ? 0 : GroupPlan.FaultsEndMs + (Plan.HasStalls ? 20_000 : 0);
+        if (NowMs < Math.Max(faultsEndMs, Math.Max(Run.OutageUntilMs, Run.CutOffUntilMs)) || Run.Topics.Any(topic => topic.Stories.Any(IsBusy))
             || Run.Checkers.Processes.Exists(process => process.Calls.Exists(call => call.Outcome == Outcome.Running))
             || (Run.Checkers.RetentionFits && Run.Checkers.Processes.Count(process => process.EndedAtMs is null) < Plan.Members))
         {

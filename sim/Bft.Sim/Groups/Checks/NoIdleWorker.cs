@@ -4,12 +4,30 @@ namespace Bft.Sim.Groups;
 
 /// <summary>Promise 2: in a connected group, no job waits while a worker is idle, unless its copy or a job with its key is before it.</summary>
 /// <remarks>
-/// Handing a job over takes some trips of a record, and finding a crashed member takes a roll call. Nothing is expected
-/// while subjects are mistyped, while a job must run alone, or if the limits of open jobs are tiny.
+/// Handing a job over takes some trips of a record, and a crash may need an election too. Nothing is expected
+/// while a witness lies or all stand still, while subjects are mistyped, while a job must run alone, or if the limits of open jobs are tiny.
 /// </remarks>
 internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity", "no-idle-worker")
 {
+    /// <summary>The winner of two claims waits this long for the loser's lease.</summary>
+    private const long TakeOverMs = 3000;
+
+    private readonly Dictionary<JobTopic, ProcessLife> _claimants = []; // until they lead
+    private long _duelAtMs = -TakeOverMs;
+
     private long TripsMs => 1000 + (16 * (Plan.DelayMaxMs + GroupPlan.TickMs));
+
+    public override void OnRecord(ProcessLife? writer, ProgressRecord record)
+    {
+        if (writer is not null && record.Member.IsLeading)
+        {
+            _claimants.Remove(writer.Topic);
+        }
+        else if (writer is not null && !_claimants.TryAdd(writer.Topic, writer) && _claimants[writer.Topic] != writer)
+        {
+            _duelAtMs = NowMs;
+        }
+    }
 
     public override void OnTick()
     {
@@ -24,14 +42,17 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         JobStory[] unsaved = [.. topic.Stories.Where(story => story is { SavedAtMs: null, Job.Kind: not JobKind.NoJob }
             && !(story.Job.RetriedIn < topic.Generation) && story.Job.PublishedAtMs <= NowMs)];
         ProcessLife[] processes = [.. Run.Checkers.Processes.Where(process => process.Topic == topic)];
-        bool isExcused = Array.Exists(unsaved, MustRunAlone) || NowMs <= Plan.TypoUntilMs;
+        bool isExcused = Array.Exists(unsaved, MustRunAlone) || NowMs <= Plan.TypoUntilMs
+            || (Plan.HasLiar && NowMs <= GroupPlan.FaultsEndMs + GroupPlan.SilenceMs)
+            || (Run.OutageUntilMs > 0 && NowMs <= Run.OutageUntilMs + GroupPlan.SilenceMs);
         long sinceMs = Math.Max(topic.Generation - GroupPlan.EpochMs, processes.Select(process => process.EndedAtMs ?? process.StartedAtMs).DefaultIfEmpty().Max());
         sinceMs = Math.Max(sinceMs, processes.Min(process => process.IdleSinceMs) ?? NowMs);
+        sinceMs = Math.Max(sinceMs, _duelAtMs + TakeOverMs);
 
         // A worker that has fetched a job and found it deleted was not idle.
         IEnumerable<JobStory> fetched = topic.Stories.Where(story => story is { Job.IsDeleted: true, Calls: [], Holders.Count: > 0 });
         sinceMs = Math.Max(sinceMs, fetched.Max(story => story.SavedAtMs) ?? 0);
-        long limitMs = TripsMs + (Array.Exists(processes, MayBeMissed) ? GroupPlan.SilenceMs + TripsMs : 0);
+        long limitMs = TripsMs + (Array.Exists(processes, MayBeMissed) ? GroupPlan.SilenceMs + (2 * TripsMs) : 0);
         foreach (JobStory story in unsaved)
         {
             bool couldRun = !isExcused && story.IsOpen && IsDue(story) && !IsBehindItsCopy(story)
@@ -46,11 +67,11 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
 
     private static bool IsBehindItsCopy(JobStory story) => story.Job.EarlierCopy?.StoryIn(story.Generation) is { SavedAtMs: null };
 
-    /// <summary>A partition's new owner cannot read the key of a claimed job that retention has deleted.</summary>
+    /// <summary>A new leader cannot read the key of a held job that retention has deleted.</summary>
     private static bool IsBehindUnknownKey(JobStory story, JobStory[] unsaved) => story.Job.Facts.Key != 0 && Array.Exists(
-        unsaved, other => other.Job.IsDeleted && other.Mark.Holder != 0 && other.Job.Facts.Partition == story.Job.Facts.Partition);
+        unsaved, other => other.Job.IsDeleted && other.Mark.Holder != 0);
 
-    /// <summary>A newcomer may know a member that is gone only from old records, and then it needs a roll call too.</summary>
+    /// <summary>A new leader that finds records deleted cannot know that the last one has left.</summary>
     private bool MayBeMissed(ProcessLife process) =>
         process.HasCrashed || (process.EndedAtMs is not null && Run.Records.Streams.Exists(stream => stream.Floor > 0));
 

@@ -10,12 +10,12 @@ internal sealed class SafeReports(GroupRun run, Random random) : GroupChecker(ru
     private readonly Dictionary<StreamKey, ulong> _replaced = [];
 
     /// <summary>A member may report at any moment, also while it is cut off or has just woken up.</summary>
-    public void OnStep(QueueMember member, JobTopic topic)
+    public void OnStep(Leader leader, JobTopic topic)
     {
-        if (Plan.IsGroup && member.Intake.Reading > 0 && random.Next(20) == 0)
+        if (Plan.IsGroup && leader.Intake.Reading > 0 && random.Next(20) == 0)
         {
-            CheckJobs(member.Recorded, topic);
-            CheckRecords(member.Replaced);
+            CheckJobs(leader.Recorded, topic);
+            CheckRecords(leader.Replaced);
         }
     }
 

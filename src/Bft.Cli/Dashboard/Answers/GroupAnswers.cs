@@ -26,7 +26,7 @@ internal sealed record GroupTopicRow(
     double? OldestSeconds,
     IEnumerable<MemberRow> Members);
 
-internal sealed record MemberRow(string Name, string? Client, string State, long Jobs, long Partitions, double AgeSeconds);
+internal sealed record MemberRow(string Name, string? Client, string State, long Jobs, bool Leader, double AgeSeconds);
 
 internal sealed record DeadLettersAnswer(int Count, IEnumerable<DeadLetterRow> Letters) : Answer;
 

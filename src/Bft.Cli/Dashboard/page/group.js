@@ -44,13 +44,13 @@ export function openGroup(visit, name) {
 function cardsOf(group) {
   const members = group.topics.flatMap((topic) => topic.members.map((member) => [
     memberName(member), topicLink(topic.exactName), tag(toneOf(member), member.state), number(member.jobs),
-    number(member.partitions), ago(member.ageSeconds),
+    member.leader ? "leader" : "worker", ago(member.ageSeconds),
   ]));
   return [
     card("jobs", "Jobs", MEMBERS_CLAIM, table(JOB_COLUMNS, group.topics.map(jobCells)) || note(whyEmpty(group))),
     !group.problem && card(
       "members", "Members", MEMBERS_CLAIM,
-      table(["Member", "Topic", "State", "Jobs:number", "Partitions:number", "Last heard:number"], members),
+      table(["Member", "Topic", "State", "Jobs:number", "Role", "Last heard:number"], members),
       note(members.length > 0 ? IDLE_NOTE : "The group has no members now.")),
     card("rights", "Rights", VERIFIED, facts([["May join", clientLinks(group.allowed)]])),
   ];

@@ -3,7 +3,7 @@ import { clientLink, groupLink, topicLink } from "./address.js";
 import { ago, counted, html, number, update } from "./dom.js";
 import { card, note, table, tag } from "./parts.js";
 
-/** @typedef {{name: string, client: string | null, state: string, jobs: number, partitions: number, ageSeconds: number}} Member */
+/** @typedef {{name: string, client: string | null, state: string, jobs: number, leader: boolean, ageSeconds: number}} Member */
 
 /**
  * @typedef {object} GroupTopic

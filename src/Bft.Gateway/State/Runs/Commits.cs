@@ -1,3 +1,4 @@
+using Bft.Messaging;
 using Bft.Protocol.Receiving;
 
 namespace Bft.Gateway;

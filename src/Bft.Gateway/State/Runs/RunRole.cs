@@ -1,3 +1,4 @@
+using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Protocol.Receiving;
 
@@ -45,8 +46,6 @@ internal readonly record struct Fence(long Commit, Moment At);
 /// <param name="random">Tells it from another run with the same counter, and names its place. See <see cref="RunId.RandomOf"/>.</param>
 internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, long random)
 {
-    /// <summary>The third second allows for clocks that run at different speeds.</summary>
-    private const int TakeOverWaitMs = Lease.LengthMs + 1000;
     private const int RecordIntervalMs = 500;
     private const int BusyPauseMs = 100;
     private const int IdlePauseMs = 1000;
@@ -115,7 +114,7 @@ internal sealed class RunRole(TopicStore store, Topic topic, bool isStandby, lon
 #if PLANTED
         Crypto.Planted.Is("gateway-takes-over-at-once") ? 0 :
 #endif
-        TakeOverWaitMs;
+        Lease.TakeOverWaitMs;
 
     /// <summary>Returns a fence that becomes safe unless the run is over before.</summary>
     public Fence Mark(Moment now)

@@ -1,3 +1,5 @@
+using Bft.Messaging;
+
 namespace Bft.Gateway;
 
 /// <summary>G4: decides when the newest run has been silent for so long that a standby takes over.</summary>

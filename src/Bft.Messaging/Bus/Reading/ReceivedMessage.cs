@@ -54,7 +54,7 @@ public class ReceivedMessage
     public MessagePosition Position { get; }
 
     /// <inheritdoc cref="Delivery.OrderPosition"/>
-    public OrderPosition? OrderPosition { get; }
+    public OrderPosition? OrderPosition { get; private protected init; }
 
     internal bool EndsBatch { get; }
 

@@ -54,7 +54,7 @@ internal sealed class DeadLetterChanges(MessageBus bus, GroupHistory history, To
 
         // The member may have crashed between the letter and the record that finishes the job.
         changes.Finish(original.Range);
-        changes.Mark(id, new Mark(Count: 0, Version: 1, Holder: 0, DueMs: 0, original.Partition, Origin: new Origin(job.Letter.JobPosition)));
+        changes.Mark(id, new Mark(Count: 0, Version: 1, Holder: 0, DueMs: 0, Origin: new Origin(job.Letter.JobPosition)));
     }
 
     private async Task<DeadLetterResult> RecordAsync(

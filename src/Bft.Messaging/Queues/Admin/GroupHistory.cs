@@ -119,7 +119,7 @@ internal sealed class GroupHistory : IRecordSink
         {
             LogEntry entry = Log.OnMessage(message);
             _snapshots.OnMessage(message, entry, Math.Min(_bus.Now.ToUnixTimeMilliseconds(), entry.Record?.Member.TimeMs ?? 0));
-            Members.OnRecord(source!.Value.Sender, source.Value.Position, message.Subject, entry);
+            Members.OnMessage(source!.Value.Sender, source.Value.Position, message, entry);
             Writers.Add(source.Value.Sender);
         }
     }
@@ -156,7 +156,8 @@ internal sealed class GroupHistory : IRecordSink
         GroupTopic topic = new(_bus.Client, jobs, _group, isMember: true);
         await using (topic.ConfigureAwait(false))
         {
-            OutgoingRecord outgoing = new(RecordCodec.Encode(record, topic.PayloadBytesMax), IsSnapshot: record.Snapshot is not null);
+            OutgoingRecord outgoing = new(
+                RecordCodec.Encode(record, topic.PayloadBytesMax), IsSnapshot: record.Snapshot is not null, Term: new TermHeader(0, Log.HighestTerm));
             await topic.StoreAsync(outgoing, cancellationToken).ConfigureAwait(false);
         }
     }

@@ -3,16 +3,16 @@ using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
 
-/// <summary>What a member's last record says about it.</summary>
+/// <summary>What the last record of its leader says about a member.</summary>
 public enum GroupMemberState
 {
-    /// <summary>It holds jobs, and was heard within the last 10 s.</summary>
+    /// <summary>It holds jobs, and its leader was heard within the last 10 s.</summary>
     Working,
 
-    /// <summary>It holds no job. An idle member writes nothing, so it may also have crashed since.</summary>
+    /// <summary>It holds no job. An idle leader writes nothing, so the whole group may also have crashed since.</summary>
     Idle,
 
-    /// <summary>It holds jobs, but was not heard for 10 s. Another member will take them over.</summary>
+    /// <summary>It holds jobs, but its leader was not heard for 10 s, so the group has no running member.</summary>
     Silent,
 }
 
@@ -29,17 +29,17 @@ public sealed record GroupMember
     /// <summary>The key's name in cluster.yaml or the directory, or null if it has none. A retired key keeps it.</summary>
     public string? Name { get; internal init; }
 
-    /// <summary>The stream of its records, which tells members with one key apart.</summary>
-    public StreamId Stream { get; internal init; }
+    /// <summary>Names its process, which tells members with one key apart.</summary>
+    public string Id { get; internal init; } = "";
+
+    /// <summary>Whether it hands out the topic's jobs.</summary>
+    public bool IsLeader { get; internal init; }
 
     /// <summary>What is known about it.</summary>
     public GroupMemberState State { get; internal init; }
 
-    /// <summary>When the witnesses stored its last record.</summary>
+    /// <summary>When the witnesses stored its leader's last record.</summary>
     public DateTimeOffset LastHeard { get; internal init; }
-
-    /// <summary>How many of the 64 partitions it holds.</summary>
-    public int Partitions { get; internal init; }
 
     /// <summary>The jobs that it runs, or has claimed to run next.</summary>
     public int Jobs { get; internal init; }

@@ -1,4 +1,3 @@
-using System.Numerics;
 using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Model;
@@ -6,82 +5,74 @@ using Bft.Protocol.Receiving;
 
 namespace Bft.Messaging;
 
-/// <summary>The members of a group, as far as the last record in each stream of its topic tells.</summary>
+/// <summary>The members of a group, as far as the last records of its leaders tell.</summary>
 internal sealed class MemberList
 {
-    private const int GoneMax = 65_536;
+    private readonly Dictionary<string, LastRecord> _leaders = new(StringComparer.Ordinal); // by subject; bound: GroupLog.TopicsMax
+    private readonly Dictionary<StreamId, (long Term, Roster Roster)> _rosters = []; // bound: the streams of the group's topic
+    private Dictionary<StreamId, DateTimeOffset?> _stored = []; // bound: the same
 
-    private readonly Dictionary<StreamId, LastRecord> _last = []; // bound: the streams of the group's topic
-    private readonly HashSet<ulong> _gone = []; // bound: GoneMax
-    private Dictionary<StreamId, DateTimeOffset?> _stored = []; // bound: the streams of the group's topic
-
-    public void OnRecord(PublicKey sender, MessagePosition position, string subject, LogEntry entry)
+    public void OnMessage(PublicKey sender, MessagePosition position, GroupMessage message, LogEntry entry)
     {
-        if (entry.Record?.Member is not { } state)
+        if (entry.Roster is { } roster)
         {
-            return;
+            _rosters[position.Stream] = (message.Term.Own, roster);
         }
-
-        // A stream has one writer at a time, so the process that wrote it before has ended.
-        if (_last.Remove(position.Stream, out LastRecord? before) && before.State.Run != state.Run)
+        else if (entry.Record?.Member is { } state && message.Term.Own != 0 && _leaders.Count < GroupLog.TopicsMax)
         {
-            AddGone([before.State.Run]);
-        }
-
-        AddGone(state.IsLeaving ? state.Dropped.Append(state.Run) : state.Dropped);
-        if (state is { Run: not 0, IsLeaving: false })
-        {
-            _last[position.Stream] = new LastRecord(sender, position.Sequence, subject, state);
+            TermId term = new(message.Term.Own, state.Run);
+            if (!(term < _leaders.GetValueOrDefault(message.Subject)?.Term))
+            {
+                _leaders[message.Subject] = new LastRecord(sender, new Slot(position.Stream, position.Sequence), term, state.IsLeaving);
+            }
         }
     }
 
-    /// <summary>Asks the witnesses when they stored the last records. Unlike the members' own times, that needs no common clock.</summary>
+    /// <summary>Asks the witnesses when they stored the last records. Unlike the leaders' own times, that needs no common clock.</summary>
     public async Task AskTimesAsync(BftClient client, Topic topic, CancellationToken cancellationToken)
     {
         Cursor from = new(topic);
-        foreach ((StreamId stream, LastRecord record) in _last)
+        foreach (LastRecord record in _leaders.Values)
         {
-            from.Set(stream, new CursorPosition(record.Sequence));
+            from.Set(record.Slot.Stream, new CursorPosition(record.Slot.Sequence));
         }
 
-        IReadOnlyList<StreamInfo> streams = _last.Count == 0 ? [] : await client.GetStreamsAsync(topic, from, cancellationToken).ConfigureAwait(false);
+        IReadOnlyList<StreamInfo> streams = _leaders.Count == 0 ? [] : await client.GetStreamsAsync(topic, from, cancellationToken).ConfigureAwait(false);
         _stored = streams.ToDictionary(stream => stream.Stream, stream => stream.Oldest);
     }
 
-    /// <summary>Returns the members that work on a topic. Call <see cref="AskTimesAsync"/> first.</summary>
+    /// <summary>Returns the members that work on a topic, with the leader first. Call <see cref="AskTimesAsync"/> before.</summary>
     public IReadOnlyList<GroupMember> Of(BftClient client, string subject, TopicProgress progress)
     {
-        Dictionary<ulong, int> claims = progress.Claimed.CountBy(job => progress.MarkOf(job)!.Value.Holder).ToDictionary();
-        List<GroupMember> members = [];
-        foreach ((StreamId stream, LastRecord last) in _last)
+        if (_leaders.GetValueOrDefault(subject) is not { HasLeft: false } leader)
         {
-            if (!string.Equals(last.Subject, subject, StringComparison.Ordinal) || _gone.Contains(last.State.Run))
-            {
-                continue;
-            }
-
-            // The witnesses have no time for a record that is newer than their count.
-            DateTimeOffset now = client.Time.GetUtcNow(), heard = _stored.GetValueOrDefault(stream) ?? now;
-            int jobs = claims.GetValueOrDefault(last.State.Run);
-            GroupMemberState state = jobs == 0 ? GroupMemberState.Idle
-                : (now - heard).TotalMilliseconds > Membership.SilenceMs ? GroupMemberState.Silent
-                : GroupMemberState.Working;
-            members.Add(new GroupMember
-            {
-                Key = last.Sender,
-                Name = client.Cluster.NameOf(last.Sender),
-                Stream = stream,
-                State = state,
-                LastHeard = heard,
-                Partitions = BitOperations.PopCount(last.State.Held),
-                Jobs = jobs,
-            });
+            return [];
         }
 
-        return [.. members.OrderBy(member => member.Name, StringComparer.Ordinal).ThenBy(member => member.Stream)];
+        // The witnesses have no time for a record that is newer than their count.
+        DateTimeOffset now = client.Time.GetUtcNow();
+        DateTimeOffset heard = _stored.GetValueOrDefault(leader.Slot.Stream) ?? now;
+        Dictionary<ulong, int> held = progress.Claimed.CountBy(job => progress.MarkOf(job)!.Value.Holder).ToDictionary();
+        (long term, Roster roster) = _rosters.GetValueOrDefault(leader.Slot.Stream);
+        IEnumerable<GroupMember> workers = term == leader.Term.Counter ? roster.Workers.Select(worker => MemberOf(worker.Run, worker.Key)) : [];
+        return
+        [
+            MemberOf(leader.Term.Run, leader.Sender) with { IsLeader = true },
+            .. workers.OrderBy(member => member.Name, StringComparer.Ordinal).ThenBy(member => member.Id, StringComparer.Ordinal),
+        ];
+
+        GroupMember MemberOf(ulong run, PublicKey key) => new()
+        {
+            Key = key,
+            Name = client.Cluster.NameOf(key),
+            Id = FormattableString.Invariant($"{run:x16}"),
+            State = !held.ContainsKey(run) ? GroupMemberState.Idle
+                : (now - heard).TotalMilliseconds > Workers.SilenceMs ? GroupMemberState.Silent
+                : GroupMemberState.Working,
+            LastHeard = heard,
+            Jobs = held.GetValueOrDefault(run),
+        };
     }
 
-    private void AddGone(IEnumerable<ulong> runs) => _gone.UnionWith(runs.Take(GoneMax - _gone.Count));
-
-    private sealed record LastRecord(PublicKey Sender, Sequence Sequence, string Subject, MemberState State);
+    private sealed record LastRecord(PublicKey Sender, Slot Slot, TermId Term, bool HasLeft);
 }

@@ -6,9 +6,8 @@ namespace Bft.Messaging;
 
 /// <summary>What a retry must know of the job that a dead letter names.</summary>
 /// <param name="Range">The job's range in its own stream.</param>
-/// <param name="Partition">Its partition.</param>
 /// <param name="WhyNotRetryable">Why the letter cannot be retried, or null.</param>
-internal readonly record struct OriginalJob(JobRange Range, byte Partition, string? WhyNotRetryable);
+internal readonly record struct OriginalJob(JobRange Range, string? WhyNotRetryable);
 
 /// <summary>Looks up the jobs of dead letters in their own topics, from where a retry delivers them.</summary>
 internal static class OriginalJobs
@@ -57,7 +56,7 @@ internal static class OriginalJobs
         {
             foreach (DeadLetter letter in refused)
             {
-                found[letter.Position] = new OriginalJob(default, 0, reason);
+                found[letter.Position] = new OriginalJob(default, reason);
             }
         }
 
@@ -67,7 +66,7 @@ internal static class OriginalJobs
             string? problem = envelope.Expires <= bus.Now ? "The job has expired by this machine's clock, so a member would skip it." : null;
             foreach (DeadLetter letter in itsLetters.Where(letter => letter.Sender == job.Publisher && envelope is not { Transfer: not null, Part: not null }))
             {
-                found[letter.Position] = new OriginalJob(JobDecoder.RangeOf(job), (byte)JobDecoder.PartitionOf(job), problem);
+                found[letter.Position] = new OriginalJob(JobDecoder.RangeOf(job), problem);
                 onFound?.Invoke(job);
             }
         }

@@ -8,4 +8,7 @@ internal sealed class MemberClock
 
     /// <summary>Milliseconds since 1970, for delays, which must outlive the process.</summary>
     public long WallMs { get; set; }
+
+    /// <summary>Both, for leases.</summary>
+    public Moment Now => new(NowMs, WallMs);
 }

@@ -1,22 +1,23 @@
 namespace Bft.Messaging;
 
-/// <summary>Applies what one member or command decides to the progress, and collects it for the next record.</summary>
+/// <summary>Applies what a leader or a command decides to the progress, and collects it for the next record.</summary>
 internal sealed class ProgressChanges(TopicProgress progress)
 {
     private TopicProgress _unrecorded = new();
 
-    /// <summary>Whether a change should be recorded without waiting for another.</summary>
+    /// <summary>Whether a change is not recorded yet.</summary>
     public bool HasNews { get; private set; }
 
     /// <summary>The number of the record that will carry the next change.</summary>
     public long NextRecord { get; private set; } = 1;
 
-    public long Generation => progress.Generation;
+    /// <summary>The number of the record that carries the last change, or will.</summary>
+    public long LastRecord => HasNews ? NextRecord : NextRecord - 1;
 
-    public void Finish(JobRange range, bool isNews = true)
+    public void Finish(JobRange range)
     {
         _unrecorded.Finish(range);
-        HasNews |= isNews;
+        HasNews = true;
         progress.Finish(range);
     }
 
@@ -44,15 +45,6 @@ internal sealed class ProgressChanges(TopicProgress progress)
         _unrecorded.SetMark(id, mark);
         HasNews = true;
         progress.SetMark(id, mark);
-    }
-
-    /// <summary>Gives a job the oldest of all marks, unless it has one. That changes nothing but that the others know of it.</summary>
-    public void Announce(OpenJob job)
-    {
-        if (progress.MarkOf(job.Id) is null)
-        {
-            Mark(job.Id, job.Mark);
-        }
     }
 
     /// <summary>Forgets the changes, because they belong to progress that was reset.</summary>

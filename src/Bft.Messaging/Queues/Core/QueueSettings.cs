@@ -1,13 +1,16 @@
 namespace Bft.Messaging;
 
 /// <summary>The options and limits of one member. The simulator makes the limits small, so that it reaches them.</summary>
-/// <param name="MaxAckPending">The most jobs that the member claims.</param>
+/// <param name="MaxAckPending">The most jobs that the member's worker holds.</param>
 /// <param name="MaxDeliver">The deliveries after which a job becomes a dead letter.</param>
 /// <param name="AckWaitMs">The time after which a delivery has overrun, or null for never.</param>
 /// <param name="AwaitsHandlers">Whether a delivery that has overrun goes on until the host ends it.</param>
 internal sealed record QueueSettings(int MaxAckPending, int MaxDeliver, long? AckWaitMs, bool AwaitsHandlers)
 {
     public const int UsualOpenMax = 250_000;
+
+    /// <summary>Whether there may be other members.</summary>
+    public bool IsGroup { get; init; }
 
     /// <summary>The most open jobs of one sender, without those that it has delayed. See <see cref="JobShares"/>.</summary>
     public int OpenMax { get; init; } = UsualOpenMax;
@@ -18,17 +21,14 @@ internal sealed record QueueSettings(int MaxAckPending, int MaxDeliver, long? Ac
     /// <summary>Names the sender of a stream that has been read. All streams of one key must have the same sender.</summary>
     public Func<StreamKey, string> SenderOf { get; init; } = _ => "";
 
-    /// <summary>A member reads ahead until this many jobs of all partitions could run.</summary>
+    /// <summary>A leader reads ahead until at most this many jobs could run.</summary>
     public int ReadyMax { get; init; } = 16_384;
 
-    /// <summary>The limit of the content that is kept. A third of it bounds reading ahead, claims and one fetch.</summary>
+    /// <summary>The limit of the content that is kept. A third of it bounds reading ahead, the jobs that are about to leave, and one fetch.</summary>
     public long CacheBytesMax { get; init; } = 48 << 20;
 
     /// <summary>The longest payload of a message in the group's topic.</summary>
     public int PayloadBytesMax { get; init; } = int.MaxValue;
-
-    /// <summary>A newcomer to a group with at most this many members calls the roll at once.</summary>
-    public int SmallGroupMax { get; init; } = 16;
 
     public GroupRetention Retention { get; init; }
 
@@ -40,6 +40,9 @@ internal sealed record QueueSettings(int MaxAckPending, int MaxDeliver, long? Ac
 
     /// <inheritdoc cref="ConsumeOptions.AllowGaps"/>
     public bool AllowsGaps { get; init; }
+
+    /// <summary>What a job that is fetched without its neighbours may keep in memory beside its own bytes.</summary>
+    public int SharedBytes { get; init; }
 
     public long ShareBytes => CacheBytesMax / 3;
 }

@@ -4,19 +4,21 @@ namespace Bft.Messaging;
 /// <param name="Stream">Its stream.</param>
 /// <param name="Sequence">The number of its batch.</param>
 /// <param name="Subject">Its subject, which names the topic whose jobs the writer works on.</param>
-/// <param name="Payload">A record of version 1, or a part of one of version 2.</param>
+/// <param name="Payload">A record of version 1, a part of one of version 2, or a roster.</param>
 /// <param name="Bytes">What it counts towards the topic's retention.</param>
 /// <param name="Claim">Its writer's <see cref="SubjectClaim"/>.</param>
+/// <param name="Term">What it says about terms.</param>
 internal readonly record struct GroupMessage(
-    StreamKey Stream, ulong Sequence, string Subject, ReadOnlyMemory<byte> Payload, int Bytes, string Claim = SubjectClaim.Any);
+    StreamKey Stream, ulong Sequence, string Subject, ReadOnlyMemory<byte> Payload, int Bytes, string Claim = SubjectClaim.Any,
+    TermHeader Term = default);
 
 /// <summary>What a message turned out to be. For a part of an unfinished record, nothing is set.</summary>
-internal readonly record struct LogEntry(ProgressRecord? Record = null, GroupRecord? Version1 = null, bool IsMalformed = false);
+internal readonly record struct LogEntry(ProgressRecord? Record = null, GroupRecord? Version1 = null, bool IsMalformed = false, Roster? Roster = null);
 
 /// <summary>A group's progress in all its topics, as read from the group's topic, and whether retention has left it whole.</summary>
 /// <remarks>
 /// The progress in a topic is whole if a snapshot covers every batch that retention has deleted. A record of version 1
-/// serves as a snapshot of its own topic. Every member follows all topics, so that its snapshots keep them all.
+/// serves as a snapshot of its own topic. Every leader follows all topics, so that its snapshots keep them all.
 /// </remarks>
 internal sealed class GroupLog
 {
@@ -32,6 +34,9 @@ internal sealed class GroupLog
 
     /// <summary>Whether nothing that the group has recorded can be missing, in any topic.</summary>
     public bool HasAllTopics => CoversGaps(null);
+
+    /// <summary>Q2: the highest counter of a term that any record has named.</summary>
+    public long HighestTerm { get; private set; }
 
     /// <summary>The subjects of the topics that the group is known to have worked on.</summary>
     public IEnumerable<string> Subjects => _topics.Keys;
@@ -129,6 +134,7 @@ internal sealed class GroupLog
     {
         // A member that crashes may never finish its record, so snapshots must cover the beginning too.
         _heard[message.Stream] = message.Sequence + 1;
+        HighestTerm = Math.Max(HighestTerm, message.Term.Highest);
         return Read(message);
     }
 
@@ -163,6 +169,11 @@ internal sealed class GroupLog
 
     private LogEntry Read(GroupMessage message)
     {
+        if (Roster.TryParse(message.Payload.Span) is { } roster)
+        {
+            return new LogEntry(Roster: roster);
+        }
+
         if (RecordCodec.TryParsePart(message.Payload) is not { } part)
         {
             return IsSubject(message.Subject) && HasRoomFor([message.Subject]) && GroupRecord.TryParse(message.Payload.ToArray()) is { } old

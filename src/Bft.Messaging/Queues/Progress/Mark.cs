@@ -21,13 +21,11 @@ internal enum Suspicion : byte
 /// <summary>The state of an open job that was claimed or retried. Of two marks, every member keeps the same one.</summary>
 /// <param name="Count">The deliveries that have ended, or that a crash may have ended.</param>
 /// <param name="Version">Grows with each change of the holder, and begins at 0 with each count.</param>
-/// <param name="Holder">The run of the member that has claimed the next delivery, or 0.</param>
+/// <param name="Holder">The run of the worker that holds the next delivery, or 0.</param>
 /// <param name="DueMs">The time before which the job must not come again, in milliseconds since 1970.</param>
-/// <param name="Partition">The job's partition.</param>
 /// <param name="Suspicion">The job's part in crashes.</param>
 /// <param name="Origin">For a retried dead letter, where the job itself is.</param>
-internal readonly record struct Mark(
-    int Count, int Version, ulong Holder, long DueMs, byte Partition, Suspicion Suspicion = Suspicion.None, Origin? Origin = null)
+internal readonly record struct Mark(int Count, int Version, ulong Holder, long DueMs, Suspicion Suspicion = Suspicion.None, Origin? Origin = null)
 {
     /// <summary>The highest count and version that a record can hold.</summary>
     public const int NumberMax = 1 << 30;

@@ -13,38 +13,26 @@ internal sealed record ProgressSection(
     public IEnumerable<JobRange> Unhandled { get; init; } = [];
 }
 
-/// <summary>What a member says about itself in each record.</summary>
+/// <summary>What a writer says about itself in each record.</summary>
 internal sealed record MemberState
 {
     /// <summary>A random number for the member's process. It is 0 in a record of an operator's command.</summary>
     public ulong Run { get; init; }
 
-    /// <summary>Counts the run's records from 1.</summary>
+    /// <summary>Counts the leader's records from 1.</summary>
     public long Number { get; init; }
 
     /// <summary>The member's clock, in milliseconds since 1970.</summary>
     public long TimeMs { get; init; }
 
-    /// <summary>The partitions whose jobs the member assigns.</summary>
-    public ulong Held { get; init; }
+    /// <summary>Whether the member has waited out all earlier terms.</summary>
+    public bool IsLeading { get; init; }
 
-    /// <summary>The member has an idle handler whenever it holds fewer claims than this.</summary>
-    public int Capacity { get; init; }
-
-    /// <summary>How many jobs beyond its capacity the member would finish within moments.</summary>
-    public int Prefetch { get; init; }
-
-    /// <summary>Whether this is the run's last record. The run has then given back every job that it knew of.</summary>
+    /// <summary>Whether this is the term's last record.</summary>
     public bool IsLeaving { get; init; }
 
-    /// <summary>Whether every member must answer with a record.</summary>
-    public bool IsRollCall { get; init; }
-
-    /// <summary>Whether the member lacks progress that retention has deleted, and asks the others for a snapshot.</summary>
+    /// <summary>Whether the member lacks progress that retention has deleted, and asks the leaders of other topics for a snapshot.</summary>
     public bool WantsSnapshot { get; init; }
-
-    /// <summary>The runs that did not answer a roll call.</summary>
-    public IReadOnlyList<ulong> Dropped { get; init; } = [];
 }
 
 /// <summary>Makes a record a snapshot, which replaces all records that it covers.</summary>

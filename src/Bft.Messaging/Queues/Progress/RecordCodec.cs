@@ -20,7 +20,7 @@ internal static class RecordCodec
     private const int PartHeadBytes = 1 + 1 + sizeof(int);
     private const int CompressedFrom = 1024;
     private const byte LastPart = 1, Compressed = 2;
-    private const byte Leaving = 1, RollCall = 2, WantsSnapshot = 4, Snapshot = 8, AllTopics = 16;
+    private const byte Leaving = 1, WantsSnapshot = 4, Snapshot = 8, AllTopics = 16;
 
     /// <summary>Returns the payloads of the record's messages, none of which is longer than the limit.</summary>
     public static IReadOnlyList<byte[]> Encode(ProgressRecord record, int payloadBytesMax)
@@ -87,19 +87,13 @@ internal static class RecordCodec
     private static void Write(BinaryWriter writer, ProgressRecord record)
     {
         MemberState member = record.Member;
-        writer.Write((byte)((member.IsLeaving ? Leaving : 0) | (member.IsRollCall ? RollCall : 0)
-            | (member.WantsSnapshot ? WantsSnapshot : 0) | (record.Snapshot is null ? 0 : Snapshot)
-            | (record.Snapshot?.HasAllTopics == true ? AllTopics : 0)));
+        writer.Write((byte)((member.IsLeaving ? Leaving : 0) | (member.WantsSnapshot ? WantsSnapshot : 0)
+            | (record.Snapshot is null ? 0 : Snapshot) | (record.Snapshot?.HasAllTopics == true ? AllTopics : 0)));
         writer.Write(member.Run);
-        writer.Write(member.Held);
-        foreach (long number in (long[])[member.Number, member.TimeMs, member.Capacity, member.Prefetch, member.Dropped.Count])
+        writer.Write(member.IsLeading ? ulong.MaxValue : 0);
+        foreach (long number in (long[])[member.Number, member.TimeMs, 0, 0, 0])
         {
             writer.Write7BitEncodedInt64(number);
-        }
-
-        foreach (ulong run in member.Dropped)
-        {
-            writer.Write(run);
         }
 
         writer.Write7BitEncodedInt64(record.Snapshot?.Covers.Count ?? 0);
@@ -148,16 +142,17 @@ internal static class RecordCodec
         MemberState member = new()
         {
             IsLeaving = (flags & Leaving) != 0,
-            IsRollCall = (flags & RollCall) != 0,
             WantsSnapshot = (flags & WantsSnapshot) != 0,
             Run = reader.ReadUInt64(),
-            Held = reader.ReadUInt64(),
+            IsLeading = reader.ReadUInt64() != 0,
             Number = reader.ReadNumber(long.MaxValue),
             TimeMs = reader.ReadNumber(SectionCodec.TimeMsMax),
-            Capacity = (int)reader.ReadNumber(Mark.NumberMax),
-            Prefetch = (int)reader.ReadNumber(Mark.NumberMax),
-            Dropped = List(reader, BytesMax, reader.ReadUInt64),
         };
+
+        // Two numbers and a list are unused.
+        reader.ReadNumber(Mark.NumberMax);
+        reader.ReadNumber(Mark.NumberMax);
+        List(reader, BytesMax, reader.ReadUInt64);
         Dictionary<StreamKey, ulong> covers = [];
         for (long count = reader.ReadNumber(BytesMax); count > 0; count--)
         {

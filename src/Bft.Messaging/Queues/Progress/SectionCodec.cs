@@ -144,7 +144,7 @@ internal static class SectionCodec
 #endif
         writer.Write((byte)((int)mark.Suspicion | (mark.Holder == before.Holder ? 0 : NewHolder)
             | (mark.DueMs == before.DueMs ? 0 : NewDue) | (mark.Origin is null ? 0 : HasOrigin)));
-        writer.Write(mark.Partition);
+        writer.Write((byte)0);
         writer.Write7BitEncodedInt64(mark.Count);
         writer.Write7BitEncodedInt64(mark.Version);
         if (mark.Holder != before.Holder)
@@ -171,8 +171,8 @@ internal static class SectionCodec
         for (JobId? last = null; (last = ReadId(reader, last)) is { } id;)
         {
             int flags = RecordFields.Bounded(reader.ReadByte(), (2 * HasOrigin) - 1);
+            reader.ReadByte(); // unused
             mark = new Mark(
-                Partition: (byte)RecordFields.Bounded(reader.ReadByte(), Partitions.Count - 1),
                 Count: (int)reader.ReadNumber(Mark.NumberMax),
                 Version: (int)reader.ReadNumber(Mark.NumberMax),
                 Holder: (flags & NewHolder) == 0 ? mark.Holder : reader.ReadUInt64(),

@@ -40,11 +40,8 @@ internal sealed class SnapshotSchedule(GroupRetention retention, ulong run)
         bool isEnd = entry != default;
         if (message.Sequence >= stream.Covered)
         {
-            // One snapshot must not call for another. So the parts of a record count together, and the record with which
-            // a member takes its partitions again does not count.
-            bool mayAnswerSnapshot = stream.Uncovered.Count == 0 && entry.Record is { Member.Held: not 0, Sections: [var changes] }
-                && !changes.Finished.Any() && !changes.Marks.Any();
-            long bytes = isEnd && !mayAnswerSnapshot ? stream.RecordBytes : 0;
+            // One snapshot must not call for another, so the parts of a record count together.
+            long bytes = isEnd ? stream.RecordBytes : 0;
             stream.Uncovered.Enqueue((message.Sequence, bytes, isEnd ? writtenMs : long.MaxValue));
             _uncoveredBytes += bytes;
             _longestUncovered = Math.Max(_longestUncovered, stream.Uncovered.Count);

@@ -7,6 +7,9 @@ internal interface IProgressListener
 
     void OnMarked(JobId id, Mark mark);
 
+    /// <summary>A job with a mark is finished. <see cref="OnFinished"/> follows.</summary>
+    void OnUnmarked(JobId id);
+
     /// <summary>An operator has replaced all progress.</summary>
     void OnReset();
 }
@@ -128,6 +131,7 @@ internal sealed class TopicProgress
         {
             _marks.Remove(id);
             _claimed.Remove(id);
+            Listener?.OnUnmarked(id);
         }
 
         Listener?.OnFinished(range);

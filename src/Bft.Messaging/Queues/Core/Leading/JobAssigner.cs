@@ -1,0 +1,103 @@
+namespace Bft.Messaging;
+
+/// <summary>Q4, Q5: gives the jobs that could run to the workers that want some, in turn.</summary>
+/// <remarks>
+/// All idle handlers get a job before any worker gets one in advance. A suspect, which is a job that may have caused crashes, runs
+/// alone, so that it cannot take other jobs to the dead letters.
+/// </remarks>
+internal sealed class JobAssigner(
+    QueueSettings settings, OpenJobs jobs, JobIntake intake, ProgressChanges changes, Assignments assignments, Workers workers)
+{
+    /// <summary>The duplicates that were dropped, with their content if it was kept. The host takes them.</summary>
+    public Queue<(JobId Id, object? Content)> Duplicates { get; } = new(); // bound: the open jobs
+
+    public void Assign()
+    {
+        List<(OpenJob Job, Assignment Assignment)> keyed = [];
+        if (Serve(isInAdvance: false, keyed) && Serve(isInAdvance: true, keyed))
+        {
+            AssignSuccessors(keyed);
+        }
+    }
+
+    private static bool HasRoom(RemoteWorker worker, bool isInAdvance) =>
+        worker.Alone == 0 && worker.Jobs.Count < worker.Capacity + (isInAdvance ? worker.Prefetch : 0);
+
+    /// <summary>Returns false if a suspect waits for a worker that holds nothing.</summary>
+    private bool Serve(bool isInAdvance, List<(OpenJob, Assignment)> keyed)
+    {
+        bool isSuspectWaiting = false;
+        foreach (RemoteWorker worker in workers.Hungry())
+        {
+            if (Next() is null)
+            {
+                return true;
+            }
+
+            int before = worker.Jobs.Count;
+            while (HasRoom(worker, isInAdvance) && Next() is { } job && !(isInAdvance && job.Facts.IsLarge))
+            {
+                bool isAlone = worker.IsolatesSuspects && IsSuspect(job);
+                isSuspectWaiting = isAlone && worker.Jobs.Count > 0;
+                if (isSuspectWaiting)
+                {
+                    break;
+                }
+
+                Assignment assignment = assignments.Assign(job, worker, isAlone);
+                if (job.Queue is not null)
+                {
+                    keyed.Add((job, assignment));
+                }
+            }
+
+            if (worker.Jobs.Count > before)
+            {
+                workers.OnServed(worker);
+            }
+        }
+
+        return !isSuspectWaiting;
+    }
+
+    /// <summary>Returns the next job that could run, and drops the duplicates before it.</summary>
+    private OpenJob? Next()
+    {
+        while (jobs.NeededBytes < settings.ShareBytes
+            && (intake.HasUnknownKeys ? jobs.Ready.FirstOrDefault(job => job.Facts.Key == 0) : jobs.Ready.Min) is { } next)
+        {
+            if (!jobs.Copies.IsDuplicate(next.Id))
+            {
+                return next;
+            }
+
+            Duplicates.Enqueue((next.Id, next.Content));
+            changes.Finish(next.Id.Range(next.Facts.EndsBatch));
+        }
+
+        return null;
+    }
+
+    /// <summary>Adds the next jobs of each key, so that one key's jobs need not wait for a record each.</summary>
+    private void AssignSuccessors(List<(OpenJob Job, Assignment Assignment)> last)
+    {
+        while (last.Count > 0)
+        {
+            List<(OpenJob, Assignment)> next = [];
+            foreach ((OpenJob before, Assignment assignment) in last)
+            {
+                if (before.InQueue!.Next?.Value is { Stage: Stage.Blocked, Facts.IsLarge: false } job && !IsSuspect(job)
+                    && jobs.Copies.EarlierOf(job.Id) is null && jobs.NeededBytes < settings.ShareBytes
+                    && HasRoom(assignment.Worker, isInAdvance: true))
+                {
+                    next.Add((job, assignments.Assign(job, assignment.Worker, isAlone: false, after: assignment)));
+                }
+            }
+
+            last = next;
+        }
+    }
+
+    private bool IsSuspect(OpenJob job) =>
+        job.Mark.Suspicion.HasFlag(Suspicion.Crashed) && job.Mark.Count >= Math.Min(2, settings.MaxDeliver);
+}

@@ -1,0 +1,136 @@
+using V1 = Bft.Wire.V1;
+
+namespace Bft.Messaging;
+
+/// <summary>Turns the frames of a session into the messages of group.proto, and back. <see cref="JobProofs"/> adds the jobs' content.</summary>
+internal static class GroupFrameCodec
+{
+    public static V1.GroupMessage ToMessage(GroupFrame frame)
+    {
+        V1.GroupMessage message = frame switch
+        {
+            Greeting greeting => new() { Term = greeting.Term.Counter, Leader = greeting.Term.Run, Greeting = new() { Stamp = greeting.Stamp } },
+            Report report => new() { Term = report.Term.Counter, Leader = report.Term.Run, Number = report.Number, Report = Write(report) },
+            Answer answer => new() { Term = answer.Term.Counter, Leader = answer.Term.Run, Number = answer.Number, Answer = Write(answer) },
+            _ => new() { Knock = new() },
+        };
+        message.Worker = frame.Worker;
+        message.Session = frame.Session;
+        return message;
+    }
+
+    /// <summary>Returns null for a kind of a later version.</summary>
+    /// <param name="message">The message.</param>
+    /// <param name="contentOf">Returns an offered job, or its position if the worker must fetch it.</param>
+    /// <exception cref="InvalidDataException">A field is missing or out of its range.</exception>
+    public static GroupFrame? FromMessage(V1.GroupMessage message, Func<V1.GroupOffer, object> contentOf)
+    {
+        TermId term = new(message.Term, message.Leader);
+        return message switch
+        {
+            { Knock: not null } => new Knock(message.Worker, message.Session),
+            { Greeting: { } greeting } => new Greeting(message.Worker, message.Session, term, greeting.Stamp),
+            { Report: { } report } => new Report(message.Worker, message.Session, term, message.Number)
+            {
+                Opening = report.Opening is { } opening
+                    ? new Opening(opening.Stamp, opening.Subjects, opening.IsolatesSuspects, [.. opening.Held.Select(Read)])
+                    : null,
+                Results = [.. report.Results.Select(Read)],
+                Capacity = RecordFields.Bounded(report.Capacity, int.MaxValue),
+                Prefetch = RecordFields.Bounded(report.Prefetch, int.MaxValue),
+                Seen = report.Seen,
+                IsLeaving = report.Leaving,
+            },
+            { Answer: { } answer } => new Answer(message.Worker, message.Session, term, message.Number)
+            {
+                Heard = answer.Heard,
+                IsConfirmed = answer.Confirmed,
+                Settled = answer.Settled,
+                DeadLetters = answer.DeadLetters,
+                Jobs = [.. answer.Jobs.Select(offer => Read(offer, contentOf(offer)))],
+                WantsReport = answer.WantsReport,
+                IsLast = answer.Last,
+                IsRefused = answer.Refused,
+            },
+            _ => null,
+        };
+    }
+
+    private static V1.GroupReport Write(Report report) => new()
+    {
+        Opening = report.Opening is not { } opening ? null : new()
+        {
+            Stamp = opening.Stamp,
+            Subjects = opening.Subjects,
+            IsolatesSuspects = opening.IsolatesSuspects,
+            Held = { opening.Held.Select(Write) },
+        },
+        Results = { report.Results.Select(Write) },
+        Capacity = report.Capacity,
+        Prefetch = report.Prefetch,
+        Seen = report.Seen,
+        Leaving = report.IsLeaving,
+    };
+
+    private static V1.GroupAnswer Write(Answer answer) => new()
+    {
+        Heard = answer.Heard,
+        Confirmed = answer.IsConfirmed,
+        Settled = { answer.Settled },
+        DeadLetters = { answer.DeadLetters },
+        Jobs = { answer.Jobs.Select(Write) },
+        WantsReport = answer.WantsReport,
+        Last = answer.IsLast,
+        Refused = answer.IsRefused,
+    };
+
+    private static V1.GroupResult Write(JobResult result) => new()
+    {
+        Serial = result.Serial,
+        Ticket = Write(result.Ticket),
+        Outcome = (V1.GroupOutcome)result.Outcome,
+        DelayMs = result.DelayMs,
+        Reason = result.Reason,
+        Deliveries = result.Deliveries,
+    };
+
+    private static V1.GroupOffer Write(Offer offer) => new()
+    {
+        Ticket = Write(offer.Ticket),
+        Key = offer.Key,
+        After = offer.After is { } after ? Write(after) : null,
+        Retry = offer.IsRetry,
+        CrashedAlone = offer.HasCrashedAlone,
+    };
+
+    private static V1.GroupTicket Write(Ticket ticket) =>
+        new() { Generation = ticket.Generation, Job = Write(ticket.Job), Count = ticket.Count, EndsBatch = ticket.EndsBatch };
+
+    private static V1.GroupJob Write(JobId job) =>
+        new() { StreamHigh = job.Stream.High, StreamLow = job.Stream.Low, Sequence = job.At.Sequence, Index = job.At.Index };
+
+    private static JobResult Read(V1.GroupResult result) =>
+        new(result.Serial, Read(result.Ticket), (JobOutcome)RecordFields.Bounded((int)result.Outcome, (int)JobOutcome.Dead))
+        {
+            DelayMs = Math.Clamp(result.DelayMs, 0, SectionCodec.TimeMsMax),
+            Reason = DeadLetters.Shorten(result.Reason),
+            Deliveries = result.Deliveries,
+        };
+
+    private static Offer Read(V1.GroupOffer offer, object content) => new(Read(offer.Ticket), offer.Key, content)
+    {
+        After = offer.After is { } after ? Read(after) : null,
+        IsRetry = offer.Retry,
+        HasCrashedAlone = offer.CrashedAlone,
+        NeedsLoading = content is not ReceivedMessage,
+    };
+
+    private static Ticket Read(V1.GroupTicket? ticket) => ticket is { Job: { } job }
+        ? new Ticket(ticket.Generation, Read(job), RecordFields.Bounded(ticket.Count, Mark.NumberMax), ticket.EndsBatch)
+        : throw new InvalidDataException();
+
+    /// <summary>A finished job enters the records, which must stay readable.</summary>
+    private static JobId Read(V1.GroupJob job) => job.Sequence < Protocol.Model.Sequence.MaxValue
+        ? new JobId(new StreamKey(job.StreamHigh, job.StreamLow), new Offset(job.Sequence, RecordFields.Bounded(job.Index, Mark.NumberMax - 1)))
+        : throw new InvalidDataException();
+}

@@ -1,0 +1,237 @@
+namespace Bft.Messaging.Tests;
+
+/// <summary>Cases that the simulator's profile <c>groups</c> is too small or too random for.</summary>
+public sealed class LeaderTests
+{
+    private const long TakeOverMs = 3500;
+
+    [Fact]
+    [Trait("Category", "CI")]
+    public void A_group_with_65536_finished_streams_works_under_a_retention_of_4_MB()
+    {
+        const int Streams = 65_536;
+        MemoryGroup group = new(retainBytes: 4_000_000);
+        MemoryGroup.Host first = group.Elect();
+        Worker worker = group.Hire();
+        int done = 0;
+        foreach (int[] streams in Enumerable.Range(0, Streams).Chunk(64))
+        {
+            Read(first, [.. streams.Select(stream => JobIn(stream, batch: 0))]);
+            done += Work(group, first, worker);
+        }
+
+        first.Leader.Stop();
+        group.Run(first, 0);
+        Assert.Equal((Streams, true, null), (done, group.HasDeleted, first.Leader.OversizedBytes));
+
+        MemoryGroup.Host second = group.Elect();
+        group.Run(second, TakeOverMs, worker);
+        Assert.DoesNotContain(Enumerable.Range(0, Streams), stream => second.Leader.Intake.PositionIn(JobIn(stream, 0).Id.Stream) != new Offset(1, 0));
+        Read(second, JobIn(stream: 7, batch: 1));
+        group.Run(second, 0, worker);
+
+        Assert.InRange(group.Last.Payload.Length, 1, 100);
+        Assert.Equal((1, false), (Work(group, second, worker), second.Leader.HasLostProgress));
+    }
+
+    [Fact]
+    public void Q2_a_leader_that_has_left_is_followed_at_once_and_one_that_has_crashed_after_its_lease()
+    {
+        MemoryGroup group = new();
+        MemoryGroup.Host first = group.Elect();
+        group.Run(first, 0);
+        first.Leader.Stop();
+        group.Run(first, 0);
+        MemoryGroup.Host second = group.Elect();
+        group.Run(second, 0);
+        Assert.Equal((true, TermPhase.Leading), (first.Leader.HasLeft, second.Leader.Term.Phase));
+
+        MemoryGroup.Host third = group.Elect();
+        group.Run(third, Lease.LengthMs);
+        Assert.Equal(TermPhase.Waiting, third.Leader.Term.Phase);
+        group.Run(third, TakeOverMs - Lease.LengthMs);
+        Assert.Equal(TermPhase.Leading, third.Leader.Term.Phase);
+    }
+
+    [Fact]
+    public void Q3_a_leader_that_has_not_heard_of_its_successor_hands_out_no_job()
+    {
+        MemoryGroup group = new();
+        MemoryGroup.Host sleeper = group.Elect();
+        Worker loyal = group.Hire();
+        group.Run(sleeper, 0, loyal);
+        MemoryGroup.Host successor = group.Elect();
+        Worker other = group.Hire();
+        Read(successor, JobIn(stream: 1, batch: 0));
+        group.Run(successor, TakeOverMs, other);
+        Assert.Equal(1, Work(group, successor, other));
+
+        sleeper.IsDeaf = true;
+        Read(sleeper, JobIn(stream: 1, batch: 0));
+        group.Run(sleeper, 1000, loyal);
+
+        Assert.Null(loyal.TryTake());
+    }
+
+    [Fact]
+    public void Q8_running_jobs_outlive_their_leader_and_those_of_a_dead_worker_come_again()
+    {
+        MemoryGroup group = new();
+        JobFacts[] jobs = [.. Enumerable.Range(0, 1000).Select(stream => JobIn(stream, batch: 0))];
+        Worker[] workers = [.. jobs.Select(_ => group.Hire(handlers: 1))];
+        MemoryGroup.Host first = group.Elect();
+        Read(first, jobs);
+        group.Run(first, 100, workers);
+        JobDelivery[] running = [.. workers.Select(worker => worker.TryTake()!)];
+        Array.ForEach(workers, worker => worker.Demand = 0);
+
+        MemoryGroup.Host second = group.Elect();
+        Read(second, jobs);
+        Worker spare = group.Hire();
+        group.Run(second, 9000, [spare, .. workers[1..]]);
+        Assert.Null(spare.TryTake());
+        group.Run(second, 2000, [spare, .. workers[1..]]);
+
+        JobDelivery again = spare.TryTake()!;
+        Assert.Equal((running[0].Id, 2, null), (again.Id, again.Number, spare.TryTake()));
+    }
+
+    [Fact]
+    public void A_running_job_keeps_its_key_although_retention_deletes_it_and_another_member_leads()
+    {
+        MemoryGroup group = new() { Settings = MemoryGroup.Usual with { AllowsGaps = true } };
+        JobFacts first = JobIn(stream: 1, batch: 0) with { Key = 7 };
+        Worker busy = group.Hire();
+        JobDelivery running = Begin(group, busy, first);
+
+        MemoryGroup.Host newcomer = group.Elect();
+        Worker idle = group.Hire();
+        Assert.True(newcomer.Leader.Intake.OnDeleted(first.Id.Range(endsBatch: true)));
+        Read(newcomer, JobIn(stream: 1, batch: 1) with { Key = 7 });
+        group.Run(newcomer, TakeOverMs, busy, idle);
+        Assert.Null(idle.TryTake());
+
+        busy.Fail(running, "It failed.", delayMs: 3_600_000);
+        group.Run(newcomer, 1500, busy, idle);
+        Assert.Equal(1, Work(group, newcomer, idle));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void R12_a_deleted_job_that_a_worker_runs_is_a_gap_only_if_it_fails_there(bool fails)
+    {
+        MemoryGroup group = new();
+        JobFacts job = JobIn(stream: 1, batch: 0);
+        Worker busy = group.Hire();
+        JobDelivery running = Begin(group, busy, job);
+        MemoryGroup.Host newcomer = group.Elect();
+        newcomer.Leader.Intake.OnDeleted(job.Id.Range(endsBatch: true));
+        group.Run(newcomer, TakeOverMs, busy);
+        Assert.Null(newcomer.Leader.Intake.Gap);
+
+        if (fails)
+        {
+            busy.Fail(running, "It failed.", delayMs: 3_600_000);
+        }
+        else
+        {
+            busy.Ack(running);
+        }
+
+        group.Run(newcomer, 1500, busy);
+        Assert.Equal(fails, newcomer.Leader.Intake.Gap is not null);
+    }
+
+    [Fact]
+    public void A_failed_job_that_retention_has_deleted_no_longer_holds_up_its_key()
+    {
+        MemoryGroup group = new() { Settings = MemoryGroup.Usual with { AllowsGaps = true } };
+        MemoryGroup.Host host = group.Elect();
+        Worker worker = group.Hire();
+        JobFacts failed = JobIn(stream: 1, batch: 0) with { Key = 7 };
+        Read(host, failed, JobIn(stream: 1, batch: 1) with { Key = 7 });
+        group.Run(host, 0, worker);
+        worker.Fail(worker.TryTake()!, "It failed.", delayMs: 3_600_000);
+
+        group.Run(host, 11_000, worker);
+        Assert.Equal(0, Work(group, host, worker));
+        Assert.Equal(failed.Id, Assert.Single(host.Leader.Intake.Wanted()).Id);
+        host.Leader.Intake.OnDeleted(failed.Id.Range(endsBatch: false));
+
+        Assert.Equal(1, Work(group, host, worker));
+    }
+
+    [Theory]
+    [InlineData(true, 1)]
+    [InlineData(false, 10)]
+    public void After_two_crashes_jobs_run_alone_unless_the_worker_only_passes_them_on(bool isolatesSuspects, int running)
+    {
+        MemoryGroup group = new() { Settings = MemoryGroup.Usual with { IsolatesSuspects = isolatesSuspects } };
+        MemoryGroup.Host host = group.Elect();
+        Read(host, [.. Enumerable.Range(0, 10).Select(stream => JobIn(stream, batch: 0))]);
+
+        Assert.Equal([10, 10, running], [TakeAndCrash(), TakeAndCrash(), TakeAndCrash()]);
+
+        int TakeAndCrash()
+        {
+            Worker worker = group.Hire();
+            int taken = 0;
+            group.Run(host, 0, worker);
+            while (worker.TryTake() is not null)
+            {
+                taken++;
+            }
+
+            group.Run(host, Workers.SilenceMs + 1000);
+            return taken;
+        }
+    }
+
+    [Fact]
+    public void Q7_the_reason_for_an_encrypted_job_stays_at_its_worker()
+    {
+        MemoryGroup group = new();
+        Worker worker = group.Hire();
+        JobDelivery job = Begin(group, worker, JobIn(stream: 1, batch: 0));
+        job.IsSecret = true;
+        worker.Demand = 1;
+
+        worker.Fail(job, "The card 4111 is invalid.", delayMs: null);
+
+        JobResult result = Assert.Single(worker.TryTakeReport()!.Results);
+        Assert.Equal((JobOutcome.Dead, ""), (result.Outcome, result.Reason));
+    }
+
+    private static JobFacts JobIn(int stream, ulong batch)
+    {
+        StreamKey key = new(Hashes.Mix((ulong)stream), (uint)(Hashes.Mix(~(ulong)stream) >> 32));
+        return new JobFacts(new JobId(key, new Offset(batch, 0)), DueMs: 0, Key: 0, Bytes: 10, EndsBatch: true);
+    }
+
+    private static void Read(MemoryGroup.Host host, params JobFacts[] jobs) => Array.ForEach(jobs, job => host.Leader.Intake.OnRead(job, "job"));
+
+    /// <summary>Begins a job under a leader that then crashes.</summary>
+    private static JobDelivery Begin(MemoryGroup group, Worker worker, JobFacts job)
+    {
+        MemoryGroup.Host host = group.Elect();
+        Read(host, job);
+        group.Run(host, 0, worker);
+        JobDelivery delivery = worker.TryTake()!;
+        worker.Demand = 0;
+        return delivery;
+    }
+
+    private static int Work(MemoryGroup group, MemoryGroup.Host host, Worker worker)
+    {
+        group.Run(host, 0, worker);
+        int done = 0;
+        for (; worker.TryTake() is { } delivery; done++)
+        {
+            worker.Ack(delivery);
+        }
+
+        group.Run(host, 0, worker);
+        return done;
+    }
+}
