@@ -5,14 +5,14 @@ using Bft.Protocol.Bodies;
 
 namespace Bft.Bench.Queues;
 
-/// <summary>A consumer group with the default options, on witnesses that are processes. Each worker has its own key.</summary>
+/// <summary>A consumer group with the default options, on witnesses that are processes. The workers share a key, but no connection.</summary>
 internal sealed class BftJobQueue(BenchCluster cluster, Publisher publisher) : IJobQueue
 {
     public Task Failed => cluster.Failed;
 
-    public static async Task<IJobQueue> StartAsync(int witnesses, CancellationToken cancellationToken)
+    public static async Task<BftJobQueue> StartAsync(int witnesses, CancellationToken cancellationToken)
     {
-        BenchCluster cluster = await BenchCluster.StartAsync(witnesses, hasSlowLinks: false, cancellationToken, receivers: JobRun.Workers);
+        BenchCluster cluster = await BenchCluster.StartAsync(witnesses, hasSlowLinks: false, cancellationToken);
         try
         {
             BftClient client = cluster.Connect(BenchCluster.PublisherName(0));
@@ -26,12 +26,16 @@ internal sealed class BftJobQueue(BenchCluster cluster, Publisher publisher) : I
         }
     }
 
+    /// <inheritdoc cref="BenchCluster.CpuSeconds"/>
+    public double CpuSeconds() => cluster.CpuSeconds();
+
     public async ValueTask PublishAsync(ReadOnlyMemory<byte> job, CancellationToken cancellationToken) =>
         await publisher.SendAsync(new Message(job), cancellationToken);
 
     public async Task WorkAsync(int worker, bool areJobsUneven, Func<ReadOnlyMemory<byte>, Task> handler, CancellationToken stop)
     {
-        await using MessageBus bus = cluster.Connect(BenchCluster.ReceiverName(worker)).CreateBus();
+        await using BftClient client = cluster.ConnectAnew(BenchCluster.ReceiverName(0));
+        await using MessageBus bus = client.CreateBus();
         ConsumeOptions options = new() { Group = BenchCluster.Group, AllowGaps = true };
         await bus.ConsumeAsync(BenchCluster.Topic.Name, (job, _) => handler(job.Payload), options, stop);
     }

@@ -10,7 +10,7 @@ internal interface IJobQueue : IAsyncDisposable
     ValueTask PublishAsync(ReadOnlyMemory<byte> job, CancellationToken cancellationToken);
 
     /// <summary>Runs a worker that handles one job at a time, and acknowledges each by itself.</summary>
-    /// <param name="worker">Its number, from 0 to 2.</param>
+    /// <param name="worker">Its number, from 0.</param>
     /// <param name="areJobsUneven">Whether to use the settings that the system's manual gives for uneven jobs.</param>
     /// <param name="handler">Does a job.</param>
     /// <param name="stop">Stops the worker cleanly.</param>

@@ -24,9 +24,9 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
 
     private long Done => Interlocked.Read(ref _done);
 
-    /// <summary>Returns the jobs per second that one worker acknowledges while the publisher keeps it supplied.</summary>
-    public Task<double> RateAsync(TimeSpan warmUp, TimeSpan time, CancellationToken cancellationToken) =>
-        WithWorkersAsync(1, (_, _) => Task.CompletedTask, async token =>
+    /// <summary>Returns the jobs per second that workers with empty handlers acknowledge while the publisher keeps them supplied.</summary>
+    public Task<double> RateAsync(int workers, TimeSpan warmUp, TimeSpan time, CancellationToken cancellationToken) =>
+        WithWorkersAsync(workers, areJobsUneven: false, (_, _) => Task.CompletedTask, async token =>
         {
             await SupplyAsync(warmUp, token);
             long before = Done;
@@ -42,7 +42,7 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
     {
         long first = long.MaxValue;
         bool[] hasWorked = new bool[Workers];
-        return WithWorkersAsync(Workers, WorkAsync, async token =>
+        return WithWorkersAsync(Workers, areJobsUneven: true, WorkAsync, async token =>
         {
             // A worker that has done a job has joined, so the time to connect is not measured.
             while (hasWorked.Contains(false))
@@ -66,13 +66,54 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
         }
     }
 
-    private async Task<double> WithWorkersAsync(
-        int count, Func<int, long, Task> work, Func<CancellationToken, Task<double>> measure, CancellationToken cancellationToken)
+    /// <summary>Keeps workers busy with jobs of a second, and returns their rate and the processor time for a job.</summary>
+    public Task<(double PerSecond, double CpuMs)> CrowdAsync(
+        int workers, TimeSpan warmUp, TimeSpan time, Func<double> cpuSeconds, CancellationToken cancellationToken)
+    {
+        bool[] hasWorked = new bool[workers];
+        return WithWorkersAsync(workers, areJobsUneven: true, WorkAsync, async token =>
+        {
+            for (long begun = Monotonic.Now; hasWorked.Contains(false); await KeepBusyAsync(TimeSpan.FromSeconds(1), token))
+            {
+                if (Monotonic.Since(begun) > 3 * StallMax)
+                {
+                    throw new LoadFailedException($"After three minutes, {hasWorked.Count(false)} of {workers} workers have had no job.");
+                }
+            }
+
+            await KeepBusyAsync(warmUp, token);
+            long before = Done;
+            double cpu = cpuSeconds();
+            long measured = Monotonic.Now;
+            await KeepBusyAsync(time, token);
+            long jobs = Math.Max(1, Done - before);
+            (double, double) result = (jobs / Monotonic.SecondsSince(measured), 1000 * (cpuSeconds() - cpu) / jobs);
+            await WhenOpenAsync(0, token);
+            return result;
+        }, cancellationToken);
+
+        Task WorkAsync(int worker, long job)
+        {
+            hasWorked[worker] = true;
+            return Task.Delay(TimeSpan.FromSeconds(1), Monotonic.Time, CancellationToken.None);
+        }
+
+        async Task KeepBusyAsync(TimeSpan length, CancellationToken token)
+        {
+            for (long end = Monotonic.In(length); Monotonic.Now < end; await Task.Delay(TimeSpan.FromMilliseconds(100), Monotonic.Time, token))
+            {
+                await PublishAsync(_sent - Done < 3 * workers ? workers : 0, token);
+            }
+        }
+    }
+
+    private async Task<T> WithWorkersAsync<T>(
+        int count, bool areJobsUneven, Func<int, long, Task> work, Func<CancellationToken, Task<T>> measure, CancellationToken cancellationToken)
     {
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task[] workers = [.. Enumerable.Range(0, count).Select(worker =>
-            Task.Run(() => queue.WorkAsync(worker, areJobsUneven: count > 1, job => HandleAsync(worker, job), stop.Token), stop.Token))];
-        Task<double> measuring = Task.Run(() => measure(stop.Token), stop.Token);
+            Task.Run(() => queue.WorkAsync(worker, areJobsUneven, job => HandleAsync(worker, job), stop.Token), stop.Token))];
+        Task<T> measuring = Task.Run(() => measure(stop.Token), stop.Token);
         try
         {
             await await Task.WhenAny([measuring, queue.Failed, .. workers]);

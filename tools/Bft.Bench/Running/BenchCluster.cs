@@ -131,11 +131,15 @@ internal sealed partial class BenchCluster : IAsyncDisposable
         // A second client would leave the first one's connections to close, and their bytes would be missing from the count.
         if (!_clients.TryGetValue(name, out BftClient? client))
         {
-            client = _clients[name] = BftClient.Connect(new BftClientOptions { Cluster = File, KeyFile = Path.Combine(_root, "clients", name, "identity.key") });
+            client = _clients[name] = ConnectAnew(name);
         }
 
         return client;
     }
+
+    /// <summary>Returns a further client with connections of its own, which the caller disposes.</summary>
+    public BftClient ConnectAnew(string name) =>
+        BftClient.Connect(new BftClientOptions { Cluster = File, KeyFile = Path.Combine(_root, "clients", name, "identity.key") });
 
     /// <summary>Used so far by the witnesses that run, and by this process.</summary>
     public double CpuSeconds() => ProcessUsage.CpuSecondsOf(_witnesses.OfType<WitnessProcess>().Select(witness => witness.Id).Append(Environment.ProcessId));

@@ -95,7 +95,7 @@ internal static class AmqpWorkload
 
         async Task<double> RateAsync(AmqpJobQueue queue, int size, TimeSpan warmUp, TimeSpan time)
         {
-            double rate = await new JobRun(queue, new Payloads(options.Seed, size)).RateAsync(warmUp, time, cancellationToken);
+            double rate = await new JobRun(queue, new Payloads(options.Seed, size)).RateAsync(workers: 1, warmUp, time, cancellationToken);
             await queue.WhenUnconfirmedAsync(0, cancellationToken);
             return rate;
         }

@@ -11,6 +11,8 @@ internal static class QueuesWorkload
 {
     public const string Name = "queues";
 
+    private const int ManyWorkers = 100;
+
     private static readonly TimeSpan FirstWarmUp = TimeSpan.FromSeconds(30);
 
     /// <summary>Of 50 jobs, 45 take 10 ms, four take 200 ms, and one takes 2 s.</summary>
@@ -32,15 +34,27 @@ internal static class QueuesWorkload
         {
             output.Doing($"{Name}: starting");
             await using IJobQueue? rabbit = hasRabbit ? await RabbitJobQueue.StartAsync(cancellationToken) : null;
-            await using IJobQueue bft = await BftJobQueue.StartAsync(options.Witnesses, cancellationToken);
+            await using BftJobQueue bft = await BftJobQueue.StartAsync(options.Witnesses, cancellationToken);
             Payloads payloads = new(options.Seed, options.Size);
             Contender own = new("bft", new JobRun(bft, payloads));
             Contender? peer = rabbit is null ? null : new("rabbitmq", new JobRun(rabbit, payloads));
             await MeasureAsync(peer is null ? [own] : [own, peer], options, output, cancellationToken);
-            output.Measured(new BenchCase(Name, own.Name, [.. FiguresOf(own, options), .. peer is null ? [] : Ratios(own, peer)]));
+            Figure[] crowds = [.. await CrowdAsync(10), .. await CrowdAsync(1000)];
+            output.Measured(new BenchCase(Name, own.Name, [.. FiguresOf(own, options), .. crowds, .. peer is null ? [] : Ratios(own, peer)]));
             if (peer is not null)
             {
                 output.Measured(new BenchCase(Name, peer.Name, FiguresOf(peer, options)));
+            }
+
+            async Task<Figure[]> CrowdAsync(int workers)
+            {
+                output.Doing($"{Name}: {workers} workers with jobs of a second", options.RunTime);
+                (double rate, double cpuMs) = await own.Run.CrowdAsync(workers, options.WarmUp, options.Time, bft.CpuSeconds, cancellationToken);
+                return
+                [
+                    new($"secondJobsPerSecond{workers}", $"jobs of 1 s per second, {workers} workers", rate),
+                    new($"secondJobCpuMs{workers}", "processor time for each (ms)", cpuMs, "N2"),
+                ];
             }
         }
         catch (Exception error) when (error is PeerFailedException or RabbitMQ.Client.Exceptions.RabbitMQClientException)
@@ -54,7 +68,7 @@ internal static class QueuesWorkload
         foreach (Contender each in options.IsWarmedFirst ? all : [])
         {
             output.Doing($"{Name}: warming up {each.Name}", FirstWarmUp);
-            await each.Run.RateAsync(TimeSpan.Zero, FirstWarmUp, cancellationToken);
+            await each.Run.RateAsync(1, TimeSpan.Zero, FirstWarmUp, cancellationToken);
         }
 
 #pragma warning disable CA5394 // The order of the jobs is no secret.
@@ -67,7 +81,13 @@ internal static class QueuesWorkload
             foreach (Contender each in all)
             {
                 output.Doing($"{Name}: round {round} of {options.Rounds}, the rate of {each.Name}", options.RunTime);
-                each.Rates.Add(await each.Run.RateAsync(options.WarmUp, options.Time, cancellationToken));
+                each.Rates.Add(await each.Run.RateAsync(1, options.WarmUp, options.Time, cancellationToken));
+            }
+
+            foreach (Contender each in all)
+            {
+                output.Doing($"{Name}: round {round} of {options.Rounds}, {ManyWorkers} workers on {each.Name}", options.RunTime);
+                each.RatesOfMany.Add(await each.Run.RateAsync(ManyWorkers, options.WarmUp, options.Time, cancellationToken));
             }
 
             foreach (Contender each in all)
@@ -90,6 +110,7 @@ internal static class QueuesWorkload
         new("payloadBytes", "payload (bytes)", options.Size),
         new("rounds", "rounds", options.Rounds),
         new("ackedPerSecond", "acknowledged jobs/s, one worker", FaultyWorkload.Median(contender.Rates)),
+        new("ackedPerSecondOfMany", $"the same, {ManyWorkers} workers", FaultyWorkload.Median(contender.RatesOfMany)),
         new("unevenJobs", "uneven jobs", UnevenJobs(options).Length),
         new("unevenWorkSeconds", "their work for each of 3 workers (s)", UnevenJobs(options).Sum(job => job.TotalSeconds) / JobRun.Workers, "N2"),
         new("unevenSeconds", "time to finish them (s)", FaultyWorkload.Median(contender.Seconds), "N2"),
@@ -98,12 +119,15 @@ internal static class QueuesWorkload
     private static Figure[] Ratios(Contender own, Contender peer) =>
     [
         new("ackedRatioToRabbitmq", "jobs/s, bft / rabbitmq", FaultyWorkload.RatioOfMedians(own.Rates, peer.Rates), "N2"),
+        new("manyRatioToRabbitmq", $"the same, {ManyWorkers} workers", FaultyWorkload.RatioOfMedians(own.RatesOfMany, peer.RatesOfMany), "N2"),
         new("unevenRatioToRabbitmq", "time, bft / rabbitmq", FaultyWorkload.RatioOfMedians(own.Seconds, peer.Seconds), "N2"),
     ];
 
     private sealed record Contender(string Name, JobRun Run)
     {
         public List<double> Rates { get; } = [];
+
+        public List<double> RatesOfMany { get; } = [];
 
         public List<double> Seconds { get; } = [];
     }
