@@ -121,7 +121,7 @@ internal sealed class GroupMember : ITunnelOutputs
     /// <summary>The witnesses notice the end of a process, but not that of a machine.</summary>
     public void Crash() => End(isClean: false, closesCalls: _run.Random.Next(2) == 0);
 
-    void ITunnelOutputs.Open(int witness) => _calls[witness] = _run.Witnesses.Open(this, witness);
+    void ITunnelOutputs.Open(int witness, bool isProbe) => _calls[witness] = _run.Witnesses.Open(this, witness);
 
     void ITunnelOutputs.Close(int witness) => Close(witness);
 

@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-
 namespace Bft.Client;
 
 /// <summary>
@@ -11,21 +9,11 @@ internal static class DialPermits
     /// <summary>A witness lets a connection open 32 at once. The rest is for questions, and for calls that were just cancelled.</summary>
     public const int AtOnceMax = 24;
 
-    private static readonly ConcurrentDictionary<Uri, SemaphoreSlim> Free = new(); // bound: witnesses of the cluster files that the process has read
+    private static readonly ProcessPermits<Uri> Permits = new(AtOnceMax);
 
     /// <summary>
     /// Waits for a permit, which is held for one connection attempt. Attempts time out and each witness has its own
     /// permits, so a dead witness does not block anybody for long.
     /// </summary>
-    public static async Task<Permit> TakeAsync(Uri witness, CancellationToken cancellationToken)
-    {
-        SemaphoreSlim free = Free.GetOrAdd(witness, static _ => new SemaphoreSlim(AtOnceMax));
-        await free.WaitAsync(cancellationToken).ConfigureAwait(false);
-        return new Permit(free);
-    }
-
-    public readonly struct Permit(SemaphoreSlim free) : IDisposable
-    {
-        public void Dispose() => free.Release();
-    }
+    public static Task<Permit> TakeAsync(Uri witness, CancellationToken cancellationToken) => Permits.TakeAsync(witness, cancellationToken);
 }

@@ -60,7 +60,7 @@ internal sealed class Route : IDisposable
     public Allowance Allowance { get; } = new();
 
     /// <inheritdoc cref="DialPermits"/>
-    public Task<DialPermits.Permit> TakePermitAsync(CancellationToken cancellationToken) => DialPermits.TakeAsync(_entry.Address, cancellationToken);
+    public Task<Permit> TakePermitAsync(CancellationToken cancellationToken) => DialPermits.TakeAsync(_entry.Address, cancellationToken);
 
     public void Dispose() => _channel.Dispose();
 

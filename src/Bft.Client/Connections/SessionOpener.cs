@@ -47,7 +47,7 @@ internal sealed class SessionOpener(ClusterId cluster, ISigner identity)
         where TRequest : class, IFrame
         where TReply : class, IFrame
     {
-        using DialPermits.Permit permit = await route.TakePermitAsync(cancellationToken).ConfigureAwait(false);
+        using Permit permit = await route.TakePermitAsync(cancellationToken).ConfigureAwait(false);
         AsyncDuplexStreamingCall<TRequest, TReply> call = start(new CallOptions(cancellationToken: cancellationToken));
         try
         {

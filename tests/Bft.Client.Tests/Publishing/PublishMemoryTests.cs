@@ -117,13 +117,13 @@ public sealed class PublishMemoryTests
     {
         Uri one = new($"https://witness-{Guid.NewGuid()}");
         Uri other = new($"https://witness-{Guid.NewGuid()}");
-        List<DialPermits.Permit> turns = [];
+        List<Permit> turns = [];
         for (int i = 0; i < DialPermits.AtOnceMax; i++)
         {
             turns.Add(await DialPermits.TakeAsync(one, default).WaitAsync(TimeSpan.FromSeconds(30)));
         }
 
-        Task<DialPermits.Permit> next = DialPermits.TakeAsync(one, default);
+        Task<Permit> next = DialPermits.TakeAsync(one, default);
         Assert.False(next.IsCompleted);
         (await DialPermits.TakeAsync(other, default).WaitAsync(TimeSpan.FromSeconds(30))).Dispose();
 

@@ -96,7 +96,7 @@ public sealed class ReaderLoopTests : IAsyncDisposable
     {
         await using ByzantineWitness next = await ByzantineWitness.StartAsync(_cluster, 1);
         CancellationToken deadline = Clients.Deadline;
-        List<DialPermits.Permit> others = [];
+        List<Permit> others = [];
         while (others.Count < DialPermits.AtOnceMax)
         {
             others.Add(await DialPermits.TakeAsync(_cluster.File.Witnesses[Server.Value].Address, deadline));

@@ -22,9 +22,7 @@ internal sealed class DirectoryFollower
     private const long PauseMaxMs = 30_000;
 
     /// <summary>A reading calls all witnesses several times. If a thousand clients of a process read at once, all would time out.</summary>
-    private const int ReadingsMax = 8;
-
-    private static readonly ConcurrentDictionary<ClusterId, SemaphoreSlim> Readings = new(); // bound: the clusters of this process
+    private static readonly ProcessPermits<ClusterId> Readings = new(atOnceMax: 4);
 
     /// <summary>A reader waits at most this long for the name of a publisher.</summary>
     private static readonly TimeSpan NameWaitMax = TimeSpan.FromSeconds(5);
@@ -248,9 +246,7 @@ internal sealed class DirectoryFollower
         {
             if (hasPublished || _completed <= before)
             {
-                SemaphoreSlim readings = Readings.GetOrAdd(_client.Cluster.Committee.Cluster, static _ => new SemaphoreSlim(ReadingsMax));
-                await readings.WaitAsync(cancellationToken).ConfigureAwait(false);
-                using DialPermits.Permit permit = new(readings);
+                using Permit permit = await Readings.TakeAsync(_client.Cluster.Committee.Cluster, cancellationToken).ConfigureAwait(false);
                 long number = Interlocked.Increment(ref _begun);
                 await UpdateAsync(hasPublished, onlyOwn: false, cancellationToken).ConfigureAwait(false);
                 _completed = number;

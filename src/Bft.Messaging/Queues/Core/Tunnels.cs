@@ -7,7 +7,8 @@ namespace Bft.Messaging;
 internal interface ITunnelOutputs
 {
     /// <summary>The host then calls <see cref="Tunnels.OnSeat"/> with each of the call's seats, and at last <see cref="Tunnels.OnClosed"/>.</summary>
-    void Open(int witness);
+    /// <remarks>A busy host may close a probe at once.</remarks>
+    void Open(int witness, bool isProbe);
 
     /// <summary>The host passes on nothing more of that call.</summary>
     void Close(int witness);
@@ -28,6 +29,10 @@ internal sealed class Tunnels
     private const long StandMs = 3000;
     private const long FirstProbeMs = 1000;
     private const long ProbePauseMaxMs = 16_000;
+
+    /// <summary>Unanswered probes may be what keeps the witnesses too busy for an election, so they soon become rare.</summary>
+    private const long UnansweredProbePauseMaxMs = 64_000;
+
     private const long RedialMinMs = 50;
     private const long RedialMaxMs = 2000;
 
@@ -40,6 +45,7 @@ internal sealed class Tunnels
     private int _lastProbed;
     private long _probeAtMs;
     private long _probePauseMs = WorkerSession.AnswerTimeoutMs;
+    private bool _isProbeUnanswered;
     private long _standsUntilMs;
     private long _mayStandAtMs;
 
@@ -83,6 +89,7 @@ internal sealed class Tunnels
             _probeAtMs = Math.Max(_probeAtMs, link.OpenedAtMs + WorkerSession.AnswerTimeoutMs);
         }
 
+        _isProbeUnanswered &= link == _home;
         link.Seat = seat with { IsYours = seat.IsYours && link.Bid != BidFrame.None };
         link.UnansweredSinceMs = null;
         link.Refusal = null;
@@ -91,6 +98,10 @@ internal sealed class Tunnels
         {
             _standsUntilMs = _clock.NowMs + StandMs;
             _mayStandAtMs = _standsUntilMs + BidEveryMs + Draw(StandMs);
+            foreach (Link other in _links)
+            {
+                other.RedialAtMs = 0;
+            }
         }
     }
 
@@ -121,6 +132,7 @@ internal sealed class Tunnels
     {
         _home = _links[witness];
         _probePauseMs = WorkerSession.AnswerTimeoutMs;
+        _isProbeUnanswered = false;
         foreach (Link link in _links)
         {
             link.ProbedUntilMs = 0;
@@ -188,7 +200,7 @@ internal sealed class Tunnels
             link.IsOpen = true;
             link.OpenedAtMs = _clock.NowMs;
             link.UnansweredSinceMs = _clock.NowMs;
-            _outputs.Open(link.Place);
+            _outputs.Open(link.Place, isProbe: bid == BidFrame.None && link != _home);
         }
 
         if (link.Seat is { } seat)
@@ -244,8 +256,10 @@ internal sealed class Tunnels
             }
         }
 
+        _probePauseMs = _isProbeUnanswered ? Math.Min(2 * _probePauseMs, UnansweredProbePauseMaxMs) : Math.Min(_probePauseMs, ProbePauseMaxMs);
+        _isProbeUnanswered = true;
         _probeAtMs = _clock.NowMs + (_probePauseMs / 2) + Draw(_probePauseMs / 2);
-        _probePauseMs = Math.Min(2 * _probePauseMs, ProbePauseMaxMs);
+        _probePauseMs *= 2;
     }
 
     private int Draw(long limit) => (int)(Hashes.Mix(++_chance) % (ulong)limit);

@@ -14,6 +14,9 @@ internal sealed class TunnelCalls(MessageBus bus, JoinFrame tunnel) : ITunnelOut
     /// <summary>A witness that reads nothing loses further frames, and their sessions then begin again.</summary>
     private const int UnsentMax = 65_536;
 
+    /// <summary>Many workers may lose their leader together. Their handshakes must leave the processor to the election.</summary>
+    private static readonly ProcessPermits<Uri> Probes = new(atOnceMax: 2);
+
     private static readonly WriteOptions Gather = new(WriteFlags.BufferHint);
     private static readonly WriteOptions Flush = new();
 
@@ -36,11 +39,11 @@ internal sealed class TunnelCalls(MessageBus bus, JoinFrame tunnel) : ITunnelOut
         }
     }
 
-    public void Open(int witness)
+    public void Open(int witness, bool isProbe)
     {
         Call call = _calls[witness] = new Call(witness, _view!);
         _running.RemoveAll(task => task.IsCompleted);
-        _running.Add(Task.Run(() => RunAsync(call)));
+        _running.Add(Task.Run(() => RunAsync(call, isProbe)));
     }
 
     public void Close(int witness)
@@ -73,15 +76,29 @@ internal sealed class TunnelCalls(MessageBus bus, JoinFrame tunnel) : ITunnelOut
         _ => null,
     };
 
-    private async Task RunAsync(Call call)
+    /// <summary>Returns null for a probe that must wait.</summary>
+    private async Task<AsyncDuplexStreamingCall<ITunnelRequest, ITunnelReply>?> DialAsync(Call call, bool isProbe)
+    {
+        using Permit? permit = isProbe ? Probes.TryTake(call.View.Cluster.Witnesses[call.Witness].Address) : null;
+        Route route = call.View.Connections[call.Witness].Receiving;
+        return isProbe && permit is null
+            ? null
+            : await call.View.Session.OpenAsync<ITunnelRequest, ITunnelReply>(route.Client.Tunnel, route, call.Ended, tunnel).ConfigureAwait(false);
+    }
+
+    private async Task RunAsync(Call call, bool isProbe)
     {
         WitnessConnection connection = call.View.Connections[call.Witness];
         Exception cause;
         try
         {
-            Route route = connection.Receiving;
-            using AsyncDuplexStreamingCall<ITunnelRequest, ITunnelReply> open = await call.View.Session
-                .OpenAsync<ITunnelRequest, ITunnelReply>(route.Client.Tunnel, route, call.Ended, tunnel).ConfigureAwait(false);
+            using AsyncDuplexStreamingCall<ITunnelRequest, ITunnelReply>? open = await DialAsync(call, isProbe).ConfigureAwait(false);
+            if (open is null)
+            {
+                OnEnded(call, refusal: null);
+                return;
+            }
+
             bus.Client.Notify(new WitnessReached(connection.Witness));
             Task reading = ReadAsync(call, open.ResponseStream);
 
