@@ -164,6 +164,12 @@ internal sealed class Member
             Leader.Stop();
         }
 
+        // With other subjects than its group it cannot claim, so another leader must hear that its worker leaves.
+        if (Worker.IsStopping && Leader is { Term.Phase: TermPhase.Starting, Intake.Subjects.AreRefused: true })
+        {
+            Resign(Leader, Workers.SilenceMs);
+        }
+
         bool isUnseated = Clock.NowMs - _seatedAtMs > UnseatedMaxMs;
 #if PLANTED
         isUnseated &= !Crypto.Planted.Is("group-leader-keeps-seats");

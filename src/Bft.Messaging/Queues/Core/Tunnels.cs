@@ -28,10 +28,9 @@ internal sealed class Tunnels
     private const long BidEveryMs = 1000;
     private const long StandMs = 3000;
     private const long FirstProbeMs = 1000;
-    private const long ProbePauseMaxMs = 16_000;
 
     /// <summary>Unanswered probes may be what keeps the witnesses too busy for an election, so they soon become rare.</summary>
-    private const long UnansweredProbePauseMaxMs = 64_000;
+    private const long ProbePauseMaxMs = 64_000;
 
     private const long RedialMinMs = 50;
     private const long RedialMaxMs = 2000;
@@ -45,6 +44,7 @@ internal sealed class Tunnels
     private int _lastProbed;
     private long _probeAtMs;
     private long _probePauseMs = WorkerSession.AnswerTimeoutMs;
+    private bool _hasProbed;
     private bool _isProbeUnanswered;
     private long _standsUntilMs;
     private long _mayStandAtMs;
@@ -84,7 +84,7 @@ internal sealed class Tunnels
     public void OnSeat(int witness, SeatFrame seat)
     {
         Link link = _links[witness];
-        if (link == _home && link.Seat is null && _probePauseMs == WorkerSession.AnswerTimeoutMs)
+        if (link == _home && link.Seat is null && !_hasProbed)
         {
             _probeAtMs = Math.Max(_probeAtMs, link.OpenedAtMs + WorkerSession.AnswerTimeoutMs);
         }
@@ -131,7 +131,7 @@ internal sealed class Tunnels
     public void OnSessionBegun(int witness)
     {
         _home = _links[witness];
-        _probePauseMs = WorkerSession.AnswerTimeoutMs;
+        _hasProbed = false;
         _isProbeUnanswered = false;
         foreach (Link link in _links)
         {
@@ -145,7 +145,7 @@ internal sealed class Tunnels
     /// <summary>The home may be holding frames back, so the next session must go through another witness.</summary>
     public void OnLate()
     {
-        _home.ShunnedUntilMs = _clock.NowMs + WorkerSession.AnswerTimeoutMs;
+        _home.ShunnedUntilMs = _clock.NowMs + Workers.SilenceMs;
         _probeAtMs = _clock.NowMs;
     }
 
@@ -256,10 +256,10 @@ internal sealed class Tunnels
             }
         }
 
-        _probePauseMs = _isProbeUnanswered ? Math.Min(2 * _probePauseMs, UnansweredProbePauseMaxMs) : Math.Min(_probePauseMs, ProbePauseMaxMs);
+        _probePauseMs = _isProbeUnanswered ? Math.Min(4 * _probePauseMs, ProbePauseMaxMs) : WorkerSession.AnswerTimeoutMs;
         _isProbeUnanswered = true;
+        _hasProbed = true;
         _probeAtMs = _clock.NowMs + (_probePauseMs / 2) + Draw(_probePauseMs / 2);
-        _probePauseMs *= 2;
     }
 
     private int Draw(long limit) => (int)(Hashes.Mix(++_chance) % (ulong)limit);

@@ -125,7 +125,7 @@ internal static class GroupFrameCodec
         NeedsLoading = content is not ReceivedMessage,
     };
 
-    private static Ticket Read(V1.GroupTicket? ticket) => ticket is { Job: { } job }
+    private static Ticket Read(V1.GroupTicket? ticket) => ticket is { Job: { } job, Generation: <= SectionCodec.TimeMsMax }
         ? new Ticket(ticket.Generation, Read(job), RecordFields.Bounded(ticket.Count, Mark.NumberMax), ticket.EndsBatch)
         : throw new InvalidDataException();
 

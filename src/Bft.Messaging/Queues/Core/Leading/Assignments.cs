@@ -52,6 +52,8 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
     /// <summary>Q8: a session begins. What the worker does not list has not begun, and never will.</summary>
     public void OnOpening(RemoteWorker worker, IReadOnlyList<Ticket> held)
     {
+        // Retention may have deleted a reset's record, and the worker's results must count all the same.
+        progress.Merge(new ProgressSection("", held.Select(ticket => ticket.Generation).DefaultIfEmpty().Max(), [], []));
         HashSet<Ticket> listed = [.. held];
         foreach (Assignment assignment in worker.Jobs.Values.Where(one => !one.IsSent || !listed.Contains(one.Ticket)).ToArray())
         {
@@ -177,7 +179,8 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
         }
     }
 
-    public void Advance()
+    /// <param name="hasGap">Whether open jobs are gone. Those that lack their content then become no dead letters.</param>
+    public void Advance(bool hasGap)
     {
         // A late record of an earlier term must not take a job from the worker that has it.
         foreach (JobId id in _overruled.Count == 0 ? [] : _overruled.Where(_current.ContainsKey).ToArray())
@@ -187,6 +190,10 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
 
         _overruled.Clear();
         _dying.RemoveAll(TryPassToHost);
+        foreach (Assignment dying in hasGap ? _dying : [])
+        {
+            End(dying, mark => mark.Counted(dueMs: 0));
+        }
     }
 
     private static Mark Crashed(Mark mark) =>
@@ -204,7 +211,6 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
     private static void Remove(Assignment assignment)
     {
         RemoteWorker worker = assignment.Worker;
-        assignment.After = null;
         if (worker.Jobs.Remove(assignment.Ticket))
         {
             worker.Alone -= assignment.IsAlone ? 1 : 0;

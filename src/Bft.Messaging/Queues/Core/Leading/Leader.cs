@@ -174,7 +174,7 @@ internal sealed class Leader : IProgressListener
         ReviewWholeness();
         if (!_isStopping)
         {
-            _assignments.Advance();
+            _assignments.Advance(hasGap: Intake.Gap is not null);
         }
 
         TermPhase before = Term.Phase;

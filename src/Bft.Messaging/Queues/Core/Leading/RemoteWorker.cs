@@ -13,7 +13,7 @@ internal sealed class Assignment(Ticket ticket, RemoteWorker worker)
     public long Record { get; init; }
 
     /// <summary>Q5: the delivery with the same key that must end first.</summary>
-    public Assignment? After { get; set; }
+    public Assignment? After { get; init; }
 
     public bool IsAlone { get; init; }
 

@@ -395,6 +395,18 @@ internal sealed class Workers(
         }
     }
 
+    /// <summary>Q5: a job in the middle of a key's row can be finished first, for example because retention has deleted it.</summary>
+    private Assignment? OpenBefore(Assignment assignment)
+    {
+        Assignment? before = assignment.After;
+        while (before is not null && progress.IsFinished(before.Ticket.Job))
+        {
+            before = before.After;
+        }
+
+        return before;
+    }
+
     private List<Offer> TakeOffers(RemoteWorker worker, long safe)
     {
         List<Offer> offers = [];
@@ -405,7 +417,7 @@ internal sealed class Workers(
 
         foreach (Assignment assignment in worker.Unsent.ToArray())
         {
-            Assignment? before = assignment.After is { } after && !progress.IsFinished(after.Ticket.Job) ? after : null;
+            Assignment? before = OpenBefore(assignment);
             if (before is not null && (!assignments.IsCurrent(before) || before.Death is not null))
             {
                 // Q5: the job before it has failed.
@@ -416,7 +428,6 @@ internal sealed class Workers(
             {
                 offers.Add(OfferOf(job, assignment, content) with { After = before?.Ticket.Job });
                 assignment.IsSent = true;
-                assignment.After = null;
                 worker.Unseen = (worker.Unseen.Bytes + job.Facts.Bytes, worker.Answered + 1);
                 jobs.SetNeedsContent(job.Id, false);
             }

@@ -359,13 +359,14 @@ internal sealed class Worker(ulong run, QueueSettings settings, MemberClock cloc
         }
 
         int wanted = Session.HasLease ? Demand : 0;
+        bool hasTaker = wanted > 0;
         foreach (JobDelivery job in _waiting.Where(job => job.Content is not null).ToArray())
         {
             if (wanted > 0 && MayBegin(job))
             {
                 wanted--;
             }
-            else if (!job.HasEnded && clock.NowMs - job.ArrivedAtMs >= WaitMaxMs && !(job.Offer.NeedsLoading && Demand > 0))
+            else if (!job.HasEnded && clock.NowMs - job.ArrivedAtMs >= WaitMaxMs && !(job.Offer.NeedsLoading && hasTaker))
             {
 #if PLANTED
                 if (Crypto.Planted.Is("group-worker-hoards"))
