@@ -210,6 +210,11 @@ internal sealed class GroupMember : ITunnelOutputs
 
         if (leader != _leading?.Leader)
         {
+            if (_run.Plan.DeletesJobs && _run.HasFaults && _run.Random.Next(4) > 0)
+            {
+                Life.Topic.DeleteUpToRunningJob();
+            }
+
             RecordFeed records = new(_run, leader, Life.Topic, stream => _run.NowMs < _deaf.UntilMs && _deaf.To(stream));
             _leading = (leader, records, new JobFeed(_run, leader.Intake, Life.Topic));
             if (_run.Plan.NamesSubjects)

@@ -56,6 +56,12 @@ internal sealed record GroupPlan
         HasLiar = IsGroup && OneIn(3);
         HasOutages = IsGroup && !HasLiar && OneIn(5);
         FrameDelayMaxMs = random.Next(3) * TickMs;
+        if (Topics == 2 && OneIn(4))
+        {
+            // One topic's records soon push the other's claim out, and a newcomer's clock may be behind that claim.
+            SkewMaxMs = 20_000;
+            Settings = Settings with { Retention = new GroupRetention(Bytes: 2000, AgeMs: null) };
+        }
 
         bool OneIn(int runs) => random.Next(runs) == 0;
     }

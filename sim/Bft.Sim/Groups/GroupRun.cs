@@ -134,13 +134,6 @@ internal sealed class GroupRun
         {
             if (Random.Next(HasFaults ? 20 : 3) == 0)
             {
-                // The newcomer may then be unable to read a job that another member is running.
-                if (Plan.DeletesJobs && HasFaults && Random.Next(2) == 0)
-                {
-                    JobTopic topic = Topics[place % Topics.Count];
-                    topic.Delete(Random.Next(topic.Streams.Count), beforeMs: NowMs - Random.Next(2000));
-                }
-
                 // A member that has lost its machine comes back with a new stream.
                 _journals[place] = Plan.IsGroup && Random.Next(3) == 0 ? NewRecordStream() : _journals[place];
                 _members[place] = new GroupMember(this, _journals[place], Topics[place % Topics.Count]);

@@ -76,6 +76,19 @@ internal sealed class JobTopic
     /// <summary>Deletes the batches of a stream that were published before a time.</summary>
     public void Delete(int stream, long beforeMs) => Streams[stream].ForEach(job => job.IsDeleted |= job.PublishedAtMs < beforeMs);
 
+    /// <summary>A new leader is then unable to read the key of a job that a worker is running.</summary>
+    public void DeleteUpToRunningJob()
+    {
+        foreach (List<GroupJob> stream in Streams)
+        {
+            int last = stream.FindLastIndex(job => job.Facts.Key != 0 && job.StoryIn(Generation).Calls is [.., { Outcome: Outcome.Running }]);
+            foreach (GroupJob job in stream.Take(last + 1))
+            {
+                job.IsDeleted = true;
+            }
+        }
+    }
+
     /// <summary>Returns the job that a retry makes of a dead letter. It has the dead letter's position.</summary>
     public GroupJob Retry(GroupJob dead, JobKind kind, long nowMs)
     {

@@ -51,7 +51,7 @@ internal static class Profiles
         (Gaps, "cursors stop where retention or a restore has taken unread batches, until that is accepted"),
         (Combined, "owners, orderers, retention, changes of committee and restores together, while a relay forges proofs"),
         (BeyondF, "f + 1 or more Byzantine witnesses: violations are expected, false accusations are not"),
-        (Groups, "consumer groups with crashes, stalls, retention and failing jobs; no witnesses are simulated"),
+        (Groups, "consumer groups with crashes, stalls, retention, failing jobs, and a witness that lies in its tunnel"),
         (Gateways, "gateways that take over from each other, with crashes, stalls, partitions, wrong clocks and liars"),
         (Orders, "an ordered topic with faulty orderers that run twice, crashes, partitions, retention, purges and replacements"),
         (Exhaustive, "n = 4: all delivery orders and crashes of a small scope; takes no seeds"),

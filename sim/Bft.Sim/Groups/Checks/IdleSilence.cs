@@ -6,8 +6,8 @@ namespace Bft.Sim.Groups;
 /// <remarks>Under a retention by age, an idle group must repeat its snapshot, and each member may do so four times in that age.</remarks>
 internal sealed class IdleSilence(GroupRun run) : GroupChecker(run, "bounded", "idle-silence")
 {
-    /// <summary>A group may still be dropping a crashed member for this long.</summary>
-    private const long SettleMs = GroupPlan.SilenceMs + 5000;
+    /// <summary>A group may still be electing a leader and dropping a crashed member for this long.</summary>
+    private const long SettleMs = GroupPlan.SilenceMs + 10_000;
 
     private const long WatchMs = 5000;
 
@@ -30,6 +30,8 @@ internal sealed class IdleSilence(GroupRun run) : GroupChecker(run, "bounded", "
 
     public override void OnDelivered(HandlerCall call) => _busyAtMs = NowMs;
 
+    public override void OnEnded(ProcessLife process) => _busyAtMs = NowMs;
+
     public override void OnRecord(ProcessLife? writer, ProgressRecord record)
     {
         if (writer is null)
@@ -37,6 +39,8 @@ internal sealed class IdleSilence(GroupRun run) : GroupChecker(run, "bounded", "
             return;
         }
 
+        // A new leader of the same process starts from the stored records, and those may be deleted.
+        _reported.RemoveWhere(one => record.Member.Number == 1 && one.Item2 == writer);
         bool isRenewal = record.Snapshot is not null
             && NowMs - _snapshotAtMs.GetValueOrDefault(writer) + (2 * Plan.SkewMaxMs) >= Plan.Settings.Retention.AgeMs / 5;
         if (NowMs - _busyAtMs > SettleMs && !isRenewal && Run.Checkers.RetentionFits)

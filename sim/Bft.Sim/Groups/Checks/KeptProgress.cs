@@ -3,7 +3,7 @@ namespace Bft.Sim.Groups;
 /// <summary>Promise 5: a group never starts over by itself, and it loses no progress under a retention that fits.</summary>
 /// <remarks>
 /// A retention by bytes fits if it holds a snapshot of each member and two more, and the records that are written while
-/// one is on its way. A retention by age fits if it is at least 30 s, and the group is never down for a third of it.
+/// one is on its way. A retention by age fits if it is at least 30 s, and the group or its witnesses are never down for a third of it.
 /// </remarks>
 internal sealed class KeptProgress(GroupRun run) : GroupChecker(run, "durability", "kept-progress")
 {
@@ -29,7 +29,7 @@ internal sealed class KeptProgress(GroupRun run) : GroupChecker(run, "durability
 
     public override void OnTick()
     {
-        bool isUp = Run.Checkers.Processes.Exists(process => process.EndedAtMs is null && NowMs - process.StartedAtMs > 2000);
+        bool isUp = Run.Checkers.Processes.Exists(process => process.EndedAtMs is null && NowMs - Math.Max(process.StartedAtMs, Run.OutageUntilMs) > 2000);
         _upAtMs = isUp ? NowMs : _upAtMs;
         _downMs = Math.Max(_downMs, NowMs - _upAtMs);
     }

@@ -9,14 +9,17 @@ internal sealed class Leadership(GroupRun run) : GroupChecker(run, "order", "lea
     private const long LeaderlessMaxMs = 45_000;
 
     private readonly Dictionary<JobTopic, TermId> _newest = [];
+    private readonly HashSet<TermId> _seen = [];
     private readonly Dictionary<JobTopic, long> _ledAtMs = [];
 
     /// <summary>A leader would hand out a job now, or has confirmed a worker.</summary>
     public void OnActing(JobTopic topic, TermId term)
     {
-        if (Plan.IsGroup && term < _newest.GetValueOrDefault(topic) && !Run.Checkers.HasMissedRecords)
+        TermId newest = _newest.GetValueOrDefault(topic);
+        bool isNew = _seen.Add(term);
+        if (Plan.IsGroup && term < newest && !Run.Checkers.HasMissedRecords && (!isNew || IsStored(newest)))
         {
-            Fail($"The leader of the term {term.Counter} acted after that of the term {_newest[topic].Counter}.");
+            Fail($"The leader of the term {term.Counter} acted after that of the term {newest.Counter}.");
         }
 
         _newest[topic] = term;
@@ -36,4 +39,8 @@ internal sealed class Leadership(GroupRun run) : GroupChecker(run, "order", "lea
             }
         }
     }
+
+    /// <summary>Nobody can know of a term once retention has deleted every record that names it or a later one.</summary>
+    private bool IsStored(TermId term) =>
+        Run.Records.Streams.Any(stream => stream.Messages.Skip(stream.Floor).Any(stored => stored.Message.Term.Highest >= term.Counter));
 }
