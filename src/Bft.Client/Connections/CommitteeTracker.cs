@@ -46,7 +46,9 @@ internal sealed class CommitteeTracker : IDisposable
     public CancellationToken NextRestore => _restored.Token;
 
     /// <inheritdoc cref="SessionOpener.OnFull"/>
+#pragma warning disable MA0046 // It is internal, and a class for its one argument would add nothing.
     public event Action<string>? Full;
+#pragma warning restore MA0046
 
     public DirectoryFollower? Directory { get; set; }
 

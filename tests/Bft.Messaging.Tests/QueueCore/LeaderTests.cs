@@ -35,6 +35,27 @@ public sealed class LeaderTests
     }
 
     [Fact]
+    public void Q5_a_job_waits_for_an_earlier_one_with_its_key_although_the_job_between_them_is_deleted()
+    {
+        MemoryGroup group = new() { Settings = MemoryGroup.Usual with { AllowsGaps = true } };
+        MemoryGroup.Host host = group.Elect();
+        Worker worker = group.Hire();
+        Read(host, JobIn(stream: 1, batch: 0));
+        Work(group, host, worker);
+        JobFacts[] row = [.. Enumerable.Range(0, 3).Select(batch => JobIn(stream: 2, (ulong)batch) with { Key = 7 })];
+        Read(host, row);
+        host.Step([worker]);
+
+        host.Leader.Intake.OnDeleted(row[1].Id.Range(endsBatch: true));
+        group.Run(host, 0, worker);
+        JobDelivery first = worker.TryTake()!;
+        Assert.Equal((row[0].Id, true), (first.Id, worker.HasWaitingJobs));
+        worker.Fail(first, "It has failed.", delayMs: 60_000);
+
+        Assert.Null(worker.TryTake());
+    }
+
+    [Fact]
     public void Q2_a_leader_that_has_left_is_followed_at_once_and_one_that_has_crashed_after_its_lease()
     {
         MemoryGroup group = new();

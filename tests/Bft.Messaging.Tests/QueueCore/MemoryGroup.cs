@@ -94,7 +94,7 @@ internal sealed class MemoryGroup(long retainBytes = 4_000_000)
             }
 
             Leader.Advance();
-            bool hasSent = workers.Count(Exchange) > 0;
+            bool hasSent = Array.FindAll(workers, Exchange).Length > 0;
             while (Leader.Workers.TryTakeFrame() is var (_, frame))
             {
                 hasSent |= workers.Any(worker => frame is Greeting greeting ? worker.OnGreeting(greeting, default) : worker.OnAnswer((Answer)frame));

@@ -32,7 +32,7 @@ internal sealed class TunnelCalls(MessageBus bus, JoinFrame tunnel) : ITunnelOut
         CommitteeView view = bus.Client.Committees.Current;
         if (view.Session != _view?.Session)
         {
-            CloseAll();
+            _ = CloseAll();
             _shared = shared;
             _view = view;
             member.OnCommittee(view.Committee.Size);
