@@ -55,6 +55,6 @@ public sealed class ForgedJobTests : GroupTest
         await PublishAsync(topic, text);
         TopicEvent read = await Alice.Client.ReadAsync(new Topic(topic), new SubscriptionOptions(), Limit).FirstAsync(next => next.Batch is not null, Limit);
         (JobFacts facts, JobContent content) = JobDecoder.Decode(Alice, read.Batch![0], new BatchProof(read.Batch, [0]))!.Value;
-        return new Answer(Worker: 1, Session: 1, default, Number: 1) { Jobs = [new Offer(new Ticket(0, facts.Id, 0, true), 0, content)] };
+        return new Answer(Worker: 1, Session: 1, default, Number: 1) { Jobs = [new Offer(new Ticket(0, facts.Id, 0, true), content)] };
     }
 }

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
+using Bft.Protocol.Model;
 
 namespace Bft.Messaging.Tests;
 
@@ -59,6 +60,67 @@ public sealed class RemoteWorkerTests : GroupTest
 
         Assert.Equal(Enumerable.Range(0, Count), done.Order());
         Assert.All(done.GroupBy(number => number % 3), key => Assert.Equal(key.Order(), key));
+    }
+
+    [Fact]
+    public async Task Q5_jobs_that_the_leader_cannot_decrypt_keep_their_key_and_their_delay()
+    {
+        await using Consumer leader = await LeadAsync();
+        await Bob.PublishEncryptionKeyAsync(cancellationToken: Limit);
+        SendOptions secret = new() { EncryptTo = ["bob"] };
+        await Carol.PublishAsync("jobs", Text("later"), secret with { DeliverAfter = TimeSpan.FromHours(1) }, Limit);
+        await Carol.PublishAsync("jobs", Text("first", "k"), secret, Limit);
+        await Carol.PublishAsync("jobs", Text("second", "k"), secret, Limit);
+        await using Consumer one = await Bob.OpenConsumerAsync("jobs", Mill, Limit);
+        await using Consumer other = await Bob.OpenConsumerAsync("jobs", Mill, Limit);
+
+        Job first = Assert.Single(await one.FetchAsync(1, Limit));
+        await PublishAsync("jobs", "plain");
+        Job plain = Assert.Single(await other.FetchAsync(1, Limit));
+        await first.AckAsync(Limit);
+        Job second = Assert.Single(await other.FetchAsync(1, Limit));
+
+        Assert.Equal(["first", "plain", "second"], [first.GetText(), plain.GetText(), second.GetText()]);
+    }
+
+    [Fact]
+    public async Task A_worker_s_duplicate_window_applies_although_its_leader_has_none()
+    {
+        await using Consumer leader = await LeadAsync();
+        foreach (string id in (string[])["a", "a", "b"])
+        {
+            await Carol.PublishAsync("jobs", Text(id), new() { MsgId = id }, Limit);
+        }
+
+        ConcurrentQueue<string> done = [];
+        await Bob.ConsumeAsync("jobs", (job, _) => Task.Run(() => done.Enqueue(job.GetText()), Limit), Mill with { DuplicateWindow = 10, StopAfter = 2 }, Limit);
+
+        Assert.Equal(["a", "b"], done);
+        await StatusAsync(status => status.Open == 0);
+    }
+
+    [Fact]
+    public async Task A_worker_goes_on_while_it_announces_a_dead_letter()
+    {
+        await using Consumer leader = await LeadAsync();
+        await PublishAsync("jobs", "bad");
+        TaskCompletionSource announced = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        using ManualResetEventSlim hasGoneOn = new();
+        await using Consumer worker = await Bob.OpenConsumerAsync("jobs", Mill with { OnDeadLetter = Announce }, Limit);
+        await (await worker.FetchAsync(1, Limit))[0].TermAsync("no luck");
+        await announced.Task.WaitAsync(Limit);
+
+        await PublishAsync("jobs", "good");
+        Job next = (await worker.FetchAsync(1, Limit))[0];
+        hasGoneOn.Set();
+
+        Assert.Equal("good", next.GetText());
+
+        void Announce(MessagePosition job, string reason)
+        {
+            announced.SetResult();
+            hasGoneOn.Wait(Limit);
+        }
     }
 
     [Fact]

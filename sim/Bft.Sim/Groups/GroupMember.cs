@@ -34,6 +34,8 @@ internal sealed class GroupMember : ITunnelOutputs
         QueueSettings settings = run.Plan.Settings with
         {
             SenderOf = topic.SenderOf,
+            KeyOf = job => run.Mistake == HostMistake.IgnoresKeys ? 0 : ((GroupJob)job).Facts.Key,
+            DuplicateWindow = run.Plan.HasCopies ? run.Random.Next(3) : 0,
             Subjects = DrawSubjects(),
             AllowsGaps = run.Operator.AllowsGaps,
         };

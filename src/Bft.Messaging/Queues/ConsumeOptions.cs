@@ -33,7 +33,7 @@ public sealed record ConsumeOptions
     public IReadOnlyList<string>? Subjects { get; init; }
 
     /// <summary>Drops a job if one of its publisher's last so many had the same id and payload, and was handled.</summary>
-    /// <remarks>A consumer that starts reads those messages again, so the topic must still retain them. Set it in all members.</remarks>
+    /// <remarks>A new leader reads those messages again, so the topic must still retain them. A group uses its members' largest.</remarks>
     /// <value>From 0 to 10,000,000. The default is 0, which drops nothing.</value>
     public int DuplicateWindow { get; init; }
 

@@ -42,7 +42,7 @@ public sealed class Consumer : IAsyncDisposable
         if (options.DuplicateWindow > 0 && bus.Client.Cluster.PolicyFor(topic) is { UntilDone: [_, ..], RetainAge: null, RetainBytes: null })
         {
             bus.Report(BusNoticeKind.WindowShortened, topic, null,
-                "The topic deletes finished jobs at once, so a worker that starts does not know their ids. Give it a --retain-age.");
+                "The topic deletes finished jobs at once, so a new leader does not know their ids. Give it a --retain-age.");
         }
 
         _end = new Lazy<Task>(EndAsync);

@@ -12,7 +12,7 @@ public sealed class Job : ReceivedMessage
     private bool _hasEnded;
 
     internal Job(Consumer consumer, JobDelivery delivery)
-        : base(MessageOf(delivery), MessageOf(delivery).Error)
+        : base(MessageOf(delivery.Content!), MessageOf(delivery.Content!).Error)
     {
         _consumer = consumer;
         Delivery = delivery;
@@ -65,7 +65,7 @@ public sealed class Job : ReceivedMessage
     public void ReportProgress() => _consumer.Extend(this);
 
     /// <summary>A job comes from this process's own leader, or was verified or loaded here.</summary>
-    internal static ReceivedMessage MessageOf(JobDelivery delivery) => (delivery.Content as JobContent)?.Message ?? (ReceivedMessage)delivery.Content!;
+    internal static ReceivedMessage MessageOf(object content) => (content as JobContent)?.Message ?? (ReceivedMessage)content;
 
     /// <summary>The application's callbacks run on another thread, and their exceptions are its own business.</summary>
     internal void Cancel() => _ = _cancellation.CancelAsync();

@@ -11,6 +11,9 @@ internal static class JobDecoder
     public static JobRange RangeOf(in Delivery delivery) =>
         JobId.Of(delivery.MessagePosition).Range(endsBatch: delivery.Position == delivery.Batch.Count - 1);
 
+    /// <summary>Returns the hash of a job's plain key, or 0. It must not leave the process, because the key may be encrypted.</summary>
+    public static ulong KeyOf(ReceivedMessage message) => message.Key.IsEmpty ? 0 : Math.Max(Hashes.Of(message.Key.Span), 1);
+
     /// <summary>Returns null for a part of a large message, which is no job.</summary>
     public static (JobFacts Facts, JobContent Content)? Decode(MessageBus bus, in Delivery delivery, BatchProof? proof)
     {
@@ -24,7 +27,9 @@ internal static class JobDecoder
         int bytes = message.Payload.Length + message.Key.Length + message.Headers.Sum(header => header.Name.Length + header.Value.Length);
 
         // The outer key of an encrypted message names its sender, so an encrypted key counts only within that sender's jobs.
-        ulong key = message.Key.IsEmpty ? 0 : Math.Max(Hashes.Of(message.Key.Span) ^ Hashes.Mix(Hashes.Of(delivery.Message.Key.Span)), 1);
+        // If this leader cannot decrypt them, all of those that have a key run one at a time.
+        ReadOnlySpan<byte> outer = delivery.Message.Key.Span;
+        ulong key = message.Key.IsEmpty && outer.IsEmpty ? 0 : Math.Max(KeyOf(message) ^ Hashes.Mix(Hashes.Of(outer)), 1);
         JobFacts facts = new(
             JobId.Of(delivery.MessagePosition),
             DueMs: message.Envelope.Due?.ToUnixTimeMilliseconds() ?? 0,

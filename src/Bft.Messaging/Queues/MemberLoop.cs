@@ -21,6 +21,8 @@ internal sealed class MemberLoop
     private TopicStreams? _streams;
     private LeaderRun? _leader;
     private Task _leadersEnded = Task.CompletedTask;
+    private Task _announcing = Task.CompletedTask;
+    private bool _isAnnouncing; // under the lock
     private long _wakeAtMs;
     private bool _isTimerSet;
 
@@ -39,6 +41,8 @@ internal sealed class MemberLoop
             PayloadBytesMax = store.PayloadBytesMax,
             OpenMax = options.OpenMax,
             SenderOf = stream => _streams!.SenderOf(stream),
+            KeyOf = content => JobDecoder.KeyOf(Job.MessageOf(content)),
+            DuplicateWindow = options.DuplicateWindow,
             Retention = store.Retention,
             IsolatesSuspects = options.IsolateSuspects,
             Subjects = options.Subjects,
@@ -85,7 +89,7 @@ internal sealed class MemberLoop
         finally
         {
             _leader?.End();
-            await Task.WhenAll(_leadersEnded, Shared.Use(_ => _calls?.CloseAll()) ?? Task.CompletedTask).ConfigureAwait(false);
+            await Task.WhenAll(_leadersEnded, _announcing, Shared.Use(_ => _calls?.CloseAll()) ?? Task.CompletedTask).ConfigureAwait(false);
             await loader.DisposeAsync().ConfigureAwait(false);
         }
     }
@@ -107,7 +111,11 @@ internal sealed class MemberLoop
             }
 
             Turn turn = Shared.Use(member => Advance(member, loader, timer));
-            Announce(turn);
+            foreach (JobDelivery late in turn.Overruns)
+            {
+                OnCancelled(late);
+            }
+
             CheckLeader();
             return turn.IsOver || Shared.IsCutOff;
         }
@@ -149,9 +157,13 @@ internal sealed class MemberLoop
         }
 
         _options.OnLed?.Invoke(member.Worker.Session.Route is { } route && route != FrameRoute.Local);
-        Turn turn = new(overruns, member.Worker.DeadLetters.Count == 0 ? [] : [.. member.Worker.DeadLetters], member.IsOver);
-        member.Worker.DeadLetters.Clear();
-        return turn;
+        if (member.Worker.DeadLetters.Count > 0 && !_isAnnouncing)
+        {
+            _isAnnouncing = true;
+            _announcing = Task.Run(AnnounceDeadLetters);
+        }
+
+        return new Turn(overruns, member.IsOver);
     }
 
     private void Serve(Leader? leader)
@@ -172,17 +184,26 @@ internal sealed class MemberLoop
         _leader?.OnAdvanced();
     }
 
-    /// <summary>The application's callbacks run without the lock.</summary>
-    private void Announce(Turn turn)
+    /// <summary>The application's callback may be slow, and the loop must go on sending heartbeats.</summary>
+    private void AnnounceDeadLetters()
     {
-        foreach (JobDelivery late in turn.Overruns)
+        try
         {
-            OnCancelled(late);
+            while (Shared.Use(Next) is var (dead, reason))
+            {
+                _options.OnDeadLetter?.Invoke(Job.MessageOf(dead.Content!).Position, reason);
+                Shared.Change(member => member.Worker.DeadLetters.Dequeue());
+            }
+        }
+        catch (Exception error)
+        {
+            Shared.Fail(error);
         }
 
-        foreach ((JobDelivery dead, string reason) in turn.DeadLetters)
+        (JobDelivery, string)? Next(Member member)
         {
-            _options.OnDeadLetter?.Invoke(Job.MessageOf(dead).Position, reason);
+            _isAnnouncing = member.Worker.DeadLetters.TryPeek(out (JobDelivery, string) next);
+            return _isAnnouncing ? next : null;
         }
     }
 
@@ -202,5 +223,5 @@ internal sealed class MemberLoop
         }
     }
 
-    private readonly record struct Turn(JobDelivery[] Overruns, (JobDelivery, string)[] DeadLetters, bool IsOver);
+    private readonly record struct Turn(JobDelivery[] Overruns, bool IsOver);
 }

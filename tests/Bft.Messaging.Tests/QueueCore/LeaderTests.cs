@@ -56,6 +56,43 @@ public sealed class LeaderTests
     }
 
     [Fact]
+    public void A_job_that_must_run_alone_holds_up_only_one_busy_worker()
+    {
+        MemoryGroup group = new() { Settings = MemoryGroup.Usual with { MaxDeliver = 1 } };
+        MemoryGroup.Host host = group.Elect();
+        Worker[] workers = [group.Hire(handlers: 1), group.Hire(handlers: 1), group.Hire(handlers: 1)];
+        Read(host, JobIn(1, 0), JobIn(2, 0), JobIn(3, 0));
+        group.Run(host, 0, workers);
+        JobDelivery[] running = [.. workers.Select(worker => worker.TryTake()!)];
+        group.Run(host, Workers.SilenceMs + 1000, workers[..2]);
+
+        Read(host, JobIn(4, 0), JobIn(5, 0));
+        group.Run(host, 0, workers[..2]);
+        int drained = Array.FindIndex(workers[..2], worker => !worker.HasWaitingJobs);
+        Assert.Equal(JobIn(4, 0).Id, workers[1 - drained].TryTake()?.Id);
+
+        workers[drained].Ack(running[drained]);
+        group.Run(host, 0, workers[..2]);
+        Assert.Equal(running[2].Id, workers[drained].TryTake()?.Id);
+    }
+
+    [Fact]
+    public void Q4_after_a_late_answer_a_worker_fetches_a_long_job_by_itself()
+    {
+        MemoryGroup group = new();
+        MemoryGroup.Host host = group.Elect();
+        Worker worker = group.Hire();
+        Read(host, JobIn(1, 0) with { Bytes = 700_000 });
+        group.Run(host, 0, worker);
+        Assert.Equal((true, 0), (worker.HasWaitingJobs, worker.ToLoad.Count));
+
+        group.Pass(WorkerSession.HeartbeatMs + WorkerSession.AnswerTimeoutMs);
+        group.Run(host, 500, worker);
+
+        Assert.Equal(JobIn(1, 0).Id, Assert.Single(worker.ToLoad).Id);
+    }
+
+    [Fact]
     public void Q2_a_leader_that_has_left_is_followed_at_once_and_one_that_has_crashed_after_its_lease()
     {
         MemoryGroup group = new();

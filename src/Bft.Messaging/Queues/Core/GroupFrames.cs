@@ -47,9 +47,8 @@ internal sealed record JobResult(long Serial, Ticket Ticket, JobOutcome Outcome)
 
 /// <summary>A job that a leader hands to a worker.</summary>
 /// <param name="Ticket">Names the delivery.</param>
-/// <param name="Key">The hash of the job's key, or 0.</param>
 /// <param name="Content">Whatever the host needs to deliver it, or to load it.</param>
-internal sealed record Offer(Ticket Ticket, ulong Key, object Content)
+internal sealed record Offer(Ticket Ticket, object Content)
 {
     /// <summary>Q5: the job with the same key that this worker must have finished first.</summary>
     public JobId? After { get; init; }
@@ -78,8 +77,9 @@ internal sealed record Greeting(ulong Worker, long Session, TermId Term, long St
 /// <param name="Stamp">That of the greeting.</param>
 /// <param name="Subjects">The <see cref="SubjectClaim"/> of its patterns.</param>
 /// <param name="IsolatesSuspects">See <see cref="ConsumeOptions.IsolateSuspects"/>.</param>
+/// <param name="DuplicateWindow">See <see cref="ConsumeOptions.DuplicateWindow"/>.</param>
 /// <param name="Held">The deliveries that are running, or whose results are not settled.</param>
-internal sealed record Opening(long Stamp, string Subjects, bool IsolatesSuspects, IReadOnlyList<Ticket> Held);
+internal sealed record Opening(long Stamp, string Subjects, bool IsolatesSuspects, int DuplicateWindow, IReadOnlyList<Ticket> Held);
 
 /// <summary>A worker's results and wishes. It sends the next report only when this one is answered.</summary>
 internal sealed record Report(ulong Worker, long Session, TermId Term, long Number) : GroupFrame(Worker, Session)
@@ -93,6 +93,9 @@ internal sealed record Report(ulong Worker, long Session, TermId Term, long Numb
 
     /// <summary>How many jobs beyond its capacity it would finish within moments.</summary>
     public int Prefetch { get; init; }
+
+    /// <inheritdoc cref="WorkerSession.WindowBytes"/>
+    public int WindowBytes { get; init; }
 
     /// <summary>The number of the last answer that it has got.</summary>
     public long Seen { get; init; }

@@ -21,6 +21,12 @@ internal sealed record QueueSettings(int MaxAckPending, int MaxDeliver, long? Ac
     /// <summary>Names the sender of a stream that has been read. All streams of one key must have the same sender.</summary>
     public Func<StreamKey, string> SenderOf { get; init; } = _ => "";
 
+    /// <summary>Returns the hash of the key in a job's content, or 0.</summary>
+    public Func<object, ulong> KeyOf { get; init; } = _ => 0;
+
+    /// <inheritdoc cref="ConsumeOptions.DuplicateWindow"/>
+    public int DuplicateWindow { get; init; }
+
     /// <summary>A leader reads ahead until at most this many jobs could run.</summary>
     public int ReadyMax { get; init; } = 16_384;
 

@@ -31,10 +31,10 @@ internal sealed class JobReader(
                 }
 
                 // After a reset, the reading meets old copies again, and must not take later ones for their earlier copies.
-                if (consuming.DuplicateWindow > 0 && _duplicatesSince != leader.Intake.Fetching)
+                if (leader.Intake.DuplicateWindow > 0 && _duplicatesSince != leader.Intake.Fetching)
                 {
                     _duplicatesSince = leader.Intake.Fetching;
-                    _duplicates = new DuplicateJobs(bus, streams, consuming.DuplicateWindow, _subjects);
+                    _duplicates = new DuplicateJobs(bus, streams, leader.Intake.DuplicateWindow, _subjects);
                 }
 
                 return leader.Intake.Reading;

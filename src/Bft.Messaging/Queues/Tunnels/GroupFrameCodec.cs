@@ -32,12 +32,11 @@ internal static class GroupFrameCodec
             { Greeting: { } greeting } => new Greeting(message.Worker, message.Session, term, greeting.Stamp),
             { Report: { } report } => new Report(message.Worker, message.Session, term, message.Number)
             {
-                Opening = report.Opening is { } opening
-                    ? new Opening(opening.Stamp, opening.Subjects, opening.IsolatesSuspects, [.. opening.Held.Select(Read)])
-                    : null,
+                Opening = report.Opening is { } opening ? Read(opening) : null,
                 Results = [.. report.Results.Select(Read)],
                 Capacity = RecordFields.Bounded(report.Capacity, int.MaxValue),
                 Prefetch = RecordFields.Bounded(report.Prefetch, int.MaxValue),
+                WindowBytes = report.WindowBytes,
                 Seen = report.Seen,
                 IsLeaving = report.Leaving,
             },
@@ -63,11 +62,13 @@ internal static class GroupFrameCodec
             Stamp = opening.Stamp,
             Subjects = opening.Subjects,
             IsolatesSuspects = opening.IsolatesSuspects,
+            DuplicateWindow = opening.DuplicateWindow,
             Held = { opening.Held.Select(Write) },
         },
         Results = { report.Results.Select(Write) },
         Capacity = report.Capacity,
         Prefetch = report.Prefetch,
+        WindowBytes = report.WindowBytes,
         Seen = report.Seen,
         Leaving = report.IsLeaving,
     };
@@ -97,7 +98,6 @@ internal static class GroupFrameCodec
     private static V1.GroupOffer Write(Offer offer) => new()
     {
         Ticket = Write(offer.Ticket),
-        Key = offer.Key,
         After = offer.After is { } after ? Write(after) : null,
         Retry = offer.IsRetry,
         CrashedAlone = offer.HasCrashedAlone,
@@ -109,6 +109,13 @@ internal static class GroupFrameCodec
     private static V1.GroupJob Write(JobId job) =>
         new() { StreamHigh = job.Stream.High, StreamLow = job.Stream.Low, Sequence = job.At.Sequence, Index = job.At.Index };
 
+    private static Opening Read(V1.GroupOpening opening) => new(
+        opening.Stamp,
+        opening.Subjects,
+        opening.IsolatesSuspects,
+        RecordFields.Bounded(opening.DuplicateWindow, ReadOptions.DuplicateWindowMax),
+        [.. opening.Held.Select(Read)]);
+
     private static JobResult Read(V1.GroupResult result) =>
         new(result.Serial, Read(result.Ticket), (JobOutcome)RecordFields.Bounded((int)result.Outcome, (int)JobOutcome.Dead))
         {
@@ -117,7 +124,7 @@ internal static class GroupFrameCodec
             Deliveries = result.Deliveries,
         };
 
-    private static Offer Read(V1.GroupOffer offer, object content) => new(Read(offer.Ticket), offer.Key, content)
+    private static Offer Read(V1.GroupOffer offer, object content) => new(Read(offer.Ticket), content)
     {
         After = offer.After is { } after ? Read(after) : null,
         IsRetry = offer.Retry,

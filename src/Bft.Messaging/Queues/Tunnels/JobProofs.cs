@@ -19,9 +19,10 @@ internal sealed class JobProofs(MessageBus bus, Topic topic)
     public static void Add(V1.GroupAnswer message, Answer answer)
     {
         int room = ReceiptBytesMax;
-        IEnumerable<(V1.GroupOffer Sent, JobContent Job)> offers = message.Jobs.Zip(answer.Jobs, (sent, offer) => (sent, (JobContent)offer.Content));
-        foreach (IGrouping<BatchProof?, (V1.GroupOffer Sent, JobContent Job)> batch in
-            offers.GroupBy(offer => ProofOf(offer.Job)))
+        IEnumerable<(V1.GroupOffer Sent, JobContent Job, bool NeedsLoading)> offers =
+            message.Jobs.Zip(answer.Jobs, (sent, offer) => (sent, (JobContent)offer.Content, offer.NeedsLoading));
+        foreach (IGrouping<BatchProof?, (V1.GroupOffer Sent, JobContent Job, bool)> batch in
+            offers.GroupBy(offer => offer.NeedsLoading ? null : ProofOf(offer.Job)))
         {
             byte[]? receipt = batch.Key?.ReceiptFor(batch.Select(offer => offer.Job.Message.Position.Index));
             bool fits = receipt?.Length <= room;
@@ -31,7 +32,7 @@ internal sealed class JobProofs(MessageBus bus, Topic topic)
                 message.Receipts.Add(UnsafeByteOperations.UnsafeWrap(receipt));
             }
 
-            foreach ((V1.GroupOffer sent, JobContent job) in batch)
+            foreach ((V1.GroupOffer sent, JobContent job, bool _) in batch)
             {
                 sent.Index = job.Message.Position.Index;
                 sent.Receipt = fits ? message.Receipts.Count : 0;
@@ -68,7 +69,7 @@ internal sealed class JobProofs(MessageBus bus, Topic topic)
     }
 
     /// <summary>M3: only the witnesses can tell whether a worker may read a dead letter.</summary>
-    private static BatchProof? ProofOf(JobContent job) => job.Message.IsLarge || LetterSources.AppliesTo(job.Message.Topic) ? null : job.Proof;
+    private static BatchProof? ProofOf(JobContent job) => LetterSources.AppliesTo(job.Message.Topic) ? null : job.Proof;
 
     /// <summary>E9: the keys of an earlier committee may be stolen, so its certificate counts only with the signature of a present publisher.</summary>
     private bool IsEnough(VerifiedReceipt receipt) => receipt.Certificate.Certificate.Epoch == bus.Client.Cluster.Committee.Epoch

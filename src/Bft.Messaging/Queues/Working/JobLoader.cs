@@ -26,6 +26,7 @@ internal sealed class JobLoader : IAsyncDisposable
     private readonly CancellationTokenSource _ending = new();
     private readonly Dictionary<JobDelivery, (Task Work, CancellationTokenSource Ended)> _loads = []; // bound: the worker's jobs
     private readonly List<Task> _ended = []; // bound: the overruns of a minute
+    private volatile DeliveredBatch? _lastBatch; // the next jobs are often in it
 
     public JobLoader(MessageBus bus, Topic topic, ConsumeOptions options, SharedMember shared)
     {
@@ -110,15 +111,17 @@ internal sealed class JobLoader : IAsyncDisposable
         Action release = () => { };
         try
         {
-            await LearnStreamsAsync(position, ended).ConfigureAwait(false);
-            bool isWithheld = false;
-            MessageFetcher fetcher = new(_streams) { OnWithheld = slot => isWithheld |= slot == new Slot(position.Stream, position.Sequence) };
-            ReceivedMessage? message = await LargeJobs
-                .CollectAsync(_bus, fetcher, decoder, position, _permits, TryReserveAsync, ended).ConfigureAwait(false);
+            (ReceivedMessage? message, bool isWithheld) = await FetchAsync(position, ended).ConfigureAwait(false);
             if (isWithheld)
             {
                 OnWithheld(job, position);
                 return;
+            }
+
+            if (message is { IsLarge: true })
+            {
+                message = await LargeJobs
+                    .CollectAsync(_bus, new MessageFetcher(_streams), decoder, position, _permits, TryReserveAsync, ended).ConfigureAwait(false);
             }
 
             _shared.Change(member => member.Worker.OnLoaded(job, message));
@@ -163,16 +166,30 @@ internal sealed class JobLoader : IAsyncDisposable
         _options.OnSkipped?.Invoke(gap);
     }
 
-    /// <summary>A stream waits for the one that it continues, so the end of that one must be known.</summary>
-    private async Task LearnStreamsAsync(MessagePosition job, CancellationToken cancellationToken)
+    /// <summary>Returns a job without the parts of a large one, or null if it is deleted or withheld.</summary>
+    private async Task<(ReceivedMessage? Job, bool IsWithheld)> FetchAsync(MessagePosition job, CancellationToken cancellationToken)
     {
+        Slot slot = new(job.Stream, job.Sequence);
+        bool isWithheld = false;
         await _permits.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
+            if (_lastBatch is { } last && new Slot(last.Header.Id, last.Sequence) == slot && job.Index < last.Count && last.NextSelected(job.Index) == job.Index)
+            {
+                return (MessageDecoder.DecodeWhole(_bus, last[job.Index]), false);
+            }
+
+            // A stream waits for the one that it continues, so the end of that one must be known.
             if (_streams.PositionOf(JobId.Of(job)) is null)
             {
                 await _streams.RefreshAsync(cancellationToken).ConfigureAwait(false);
             }
+
+            Delivery? found = null;
+            MessageFetcher fetcher = new(_streams) { OnWithheld = withheld => isWithheld |= withheld == slot };
+            await fetcher.FetchAsync([job], delivery => found = delivery, cancellationToken).ConfigureAwait(false);
+            _lastBatch = found?.Batch;
+            return (found is { } whole ? MessageDecoder.DecodeWhole(_bus, whole) : null, isWithheld);
         }
         finally
         {

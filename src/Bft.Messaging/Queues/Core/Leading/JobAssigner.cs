@@ -8,43 +8,35 @@ namespace Bft.Messaging;
 internal sealed class JobAssigner(
     QueueSettings settings, OpenJobs jobs, JobIntake intake, ProgressChanges changes, Assignments assignments, Workers workers)
 {
+    private RemoteWorker? _draining;
+
     /// <summary>The duplicates that were dropped, with their content if it was kept. The host takes them.</summary>
     public Queue<(JobId Id, object? Content)> Duplicates { get; } = new(); // bound: the open jobs
 
     public void Assign()
     {
         List<(OpenJob Job, Assignment Assignment)> keyed = [];
-        if (Serve(isInAdvance: false, keyed) && Serve(isInAdvance: true, keyed))
-        {
-            AssignSuccessors(keyed);
-        }
+        Serve(isInAdvance: false, keyed);
+        Serve(isInAdvance: true, keyed);
+        AssignSuccessors(keyed);
     }
 
     private static bool HasRoom(RemoteWorker worker, bool isInAdvance) =>
         worker.Alone == 0 && worker.Jobs.Count < worker.Capacity + (isInAdvance ? worker.Prefetch : 0);
 
-    /// <summary>Returns false if a suspect waits for a worker that holds nothing.</summary>
-    private bool Serve(bool isInAdvance, List<(OpenJob, Assignment)> keyed)
+    private void Serve(bool isInAdvance, List<(OpenJob, Assignment)> keyed)
     {
-        bool isSuspectWaiting = false;
         foreach (RemoteWorker worker in workers.Hungry())
         {
-            if (Next() is null)
+            if (Next(passesSuspects: false) is null)
             {
-                return true;
+                return;
             }
 
             int before = worker.Jobs.Count;
-            while (HasRoom(worker, isInAdvance) && Next() is { } job && !(isInAdvance && job.Facts.IsLarge))
+            while (HasRoom(worker, isInAdvance) && NextFor(worker) is { } job && !(isInAdvance && job.Facts.IsLarge))
             {
-                bool isAlone = worker.IsolatesSuspects && IsSuspect(job);
-                isSuspectWaiting = isAlone && worker.Jobs.Count > 0;
-                if (isSuspectWaiting)
-                {
-                    break;
-                }
-
-                Assignment assignment = assignments.Assign(job, worker, isAlone);
+                Assignment assignment = assignments.Assign(job, worker, isAlone: worker.IsolatesSuspects && IsSuspect(job));
                 if (job.Queue is not null)
                 {
                     keyed.Add((job, assignment));
@@ -56,15 +48,29 @@ internal sealed class JobAssigner(
                 workers.OnServed(worker);
             }
         }
+    }
 
-        return !isSuspectWaiting;
+    /// <summary>While a suspect is next, one busy worker gets nothing until it holds nothing. The others get the jobs behind it.</summary>
+    private OpenJob? NextFor(RemoteWorker worker)
+    {
+        OpenJob? next = Next(passesSuspects: false);
+        if (next is null || !IsSuspect(next) || !worker.IsolatesSuspects || worker.Jobs.Count == 0)
+        {
+            return next;
+        }
+
+        if (_draining is not { Jobs.Count: > 0, Alone: 0, Capacity: > 0 })
+        {
+            _draining = worker;
+        }
+
+        return _draining == worker ? null : Next(passesSuspects: true);
     }
 
     /// <summary>Returns the next job that could run, and drops the duplicates before it.</summary>
-    private OpenJob? Next()
+    private OpenJob? Next(bool passesSuspects)
     {
-        while (jobs.NeededBytes < settings.ShareBytes
-            && (intake.HasUnknownKeys ? jobs.Ready.FirstOrDefault(job => job.Facts.Key == 0) : jobs.Ready.Min) is { } next)
+        while (jobs.NeededBytes < settings.ShareBytes && First(passesSuspects, passesKeys: intake.HasUnknownKeys) is { } next)
         {
             if (!jobs.Copies.IsDuplicate(next.Id))
             {
@@ -77,6 +83,10 @@ internal sealed class JobAssigner(
 
         return null;
     }
+
+    private OpenJob? First(bool passesSuspects, bool passesKeys) => passesSuspects || passesKeys
+        ? jobs.Ready.FirstOrDefault(job => !(passesSuspects && IsSuspect(job)) && !(passesKeys && job.Facts.Key != 0))
+        : jobs.Ready.Min;
 
     /// <summary>Adds the next jobs of each key, so that one key's jobs need not wait for a record each.</summary>
     private void AssignSuccessors(List<(OpenJob Job, Assignment Assignment)> last)

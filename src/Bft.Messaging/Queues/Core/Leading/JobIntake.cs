@@ -36,6 +36,9 @@ internal sealed class JobIntake(
     /// <summary>Changes whenever a fetch that is on its way must be dropped. It is 0 before the reading begins.</summary>
     public int Fetching { get; private set; }
 
+    /// <summary>The window with which the host must look for duplicates in this reading.</summary>
+    public int DuplicateWindow { get; private set; }
+
     public HeldParts Parts { get; } = new(progress, changes);
 
     public JobSubjects Subjects { get; } = new(settings.Subjects, changes);
@@ -219,6 +222,7 @@ internal sealed class JobIntake(
     public void Begin()
     {
         Fetching++;
+        DuplicateWindow = workers.DuplicateWindow;
         Parts.Clear();
         Subjects.Clear();
         _paused.Clear();

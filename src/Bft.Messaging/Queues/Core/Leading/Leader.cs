@@ -172,6 +172,7 @@ internal sealed class Leader : IProgressListener
         }
 
         ReviewWholeness();
+        ReviewDuplicateWindow();
         if (!_isStopping)
         {
             _assignments.Advance(hasGap: Intake.Gap is not null);
@@ -433,6 +434,17 @@ internal sealed class Leader : IProgressListener
         if (!_isWhole && Term.IsClaimed && _clock.NowMs - (_unwholeSinceMs ??= _clock.NowMs) >= SnapshotWaitMs)
         {
             HasLostProgress = Term.HasSearched(_lastChance ??= Term.Search());
+        }
+    }
+
+    /// <summary>The open jobs may be duplicates by a new worker's window, so they are read again.</summary>
+    private void ReviewDuplicateWindow()
+    {
+        if (Intake.Reading > 0 && Workers.DuplicateWindow > Intake.DuplicateWindow && !_isStopping)
+        {
+            Workers.ReleaseUnsent();
+            _jobs.Clear();
+            Intake.Begin();
         }
     }
 

@@ -63,6 +63,9 @@ internal sealed class RemoteWorker(ulong run, PublicKey key)
 
     public int Prefetch { get; set; }
 
+    /// <inheritdoc cref="WorkerSession.WindowBytes"/>
+    public int WindowBytes { get; set; }
+
     public Dictionary<Ticket, Assignment> Jobs { get; } = []; // bound: its capacity and prefetch
 
     /// <summary>Those of them that it has not got yet, in order.</summary>

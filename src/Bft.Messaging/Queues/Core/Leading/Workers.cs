@@ -23,9 +23,6 @@ internal sealed class Workers(
     private const int WorkersMax = 65_536;
     private const int JobsPerWorkerMax = 16_384;
 
-    /// <summary>A worker gets about this much at a time, so that a witness need not hold more for it.</summary>
-    private const long UnseenBytesMax = 512 << 10;
-
     private readonly Dictionary<ulong, RemoteWorker> _all = []; // bound: WorkersMax
     private readonly LinkedList<RemoteWorker> _hungry = []; // bound: the same
     private readonly HashSet<RemoteWorker> _owed = []; // those that may get an answer; bound: the same
@@ -40,6 +37,9 @@ internal sealed class Workers(
 
     /// <summary>How many jobs all workers together would hold.</summary>
     public long Wanted { get; private set; }
+
+    /// <summary>The largest that a member has asked for, so that the election does not decide whether duplicates run.</summary>
+    public int DuplicateWindow { get; private set; } = settings.DuplicateWindow;
 
     public bool HasHungry => _hungry.Count > 0;
 
@@ -93,6 +93,7 @@ internal sealed class Workers(
         worker.HeardAtMs = clock.NowMs;
         worker.HeardAtLeasedMs = term.LeasedMs;
         worker.AnswerByMs = clock.NowMs + AnswerWithinMs;
+        worker.WindowBytes = report.WindowBytes;
         worker.Unseen = report.Seen >= worker.Unseen.Answer ? default : worker.Unseen;
         if (IsLeading && _hasLed)
         {
@@ -147,22 +148,27 @@ internal sealed class Workers(
     /// <summary>Ends all sessions, because the leader claims a new term.</summary>
     public void Forget()
     {
+        foreach (RemoteWorker worker in _all.Values)
+        {
+            SetWishes(worker, 0, 0);
+        }
+
         _all.Clear();
         _hungry.Clear();
         _owed.Clear();
         _missedSince.Clear();
         _hasLed = false;
         _claimedAtLeasedMs = term.LeasedMs;
-        Wanted = 0;
         assignments.OnWorkersForgotten();
     }
 
-    /// <summary>Takes back the jobs that no worker has got yet, because the leader stops.</summary>
+    /// <summary>Takes back the jobs that no worker has got yet, because the leader stops or reads them again.</summary>
     public void ReleaseUnsent()
     {
         foreach (Assignment assignment in _owed.SelectMany(worker => worker.Unsent).ToArray())
         {
             assignments.Release(assignment);
+            NoteHunger(assignment.Worker);
         }
     }
 
@@ -197,13 +203,13 @@ internal sealed class Workers(
 
     private static bool IsListed(RemoteWorker worker) => worker is { LastRecord: null, IsRefused: false } && worker.Route != FrameRoute.Local;
 
-    private static bool HasRoom(RemoteWorker worker) => worker.Unseen.Bytes < UnseenBytesMax || worker.Route == FrameRoute.Local;
+    private static bool HasRoom(RemoteWorker worker) => worker.Unseen.Bytes < worker.WindowBytes || worker.Route == FrameRoute.Local;
 
-    private static Offer OfferOf(OpenJob job, Assignment assignment, object content) => new(assignment.Ticket, job.Facts.Key, content)
+    private static Offer OfferOf(OpenJob job, Assignment assignment, object content) => new(assignment.Ticket, content)
     {
         IsRetry = job.Mark.Origin is not null,
         HasCrashedAlone = job.Mark.Suspicion.HasFlag(Suspicion.CrashedAlone),
-        NeedsLoading = job.Facts.IsLarge,
+        NeedsLoading = job.Facts.IsLarge || (assignment.Worker.Route != FrameRoute.Local && job.Facts.Bytes > 2L * assignment.Worker.WindowBytes),
     };
 
     private static bool IsHungry(RemoteWorker worker) => worker.Jobs.Count < worker.Capacity + worker.Prefetch;
@@ -236,6 +242,7 @@ internal sealed class Workers(
         worker.IsRefused = opening.Subjects != _subjects;
         worker.IsolatesSuspects = opening.IsolatesSuspects;
         worker.Early.Clear();
+        DuplicateWindow = Math.Max(DuplicateWindow, opening.DuplicateWindow);
         return worker;
     }
 
@@ -407,6 +414,12 @@ internal sealed class Workers(
         return before;
     }
 
+    /// <summary>A job's proof holds its whole chunk, which its neighbours in an answer share.</summary>
+    private long ProofBytes(Offer offer, List<Offer> earlier) =>
+        (offer.Content as ISharingContent)?.Shared is var (part, bytes) && part != (earlier.LastOrDefault()?.Content as ISharingContent)?.Shared?.Part
+            ? Math.Min(bytes, settings.SharedBytes)
+            : 0;
+
     private List<Offer> TakeOffers(RemoteWorker worker, long safe)
     {
         List<Offer> offers = [];
@@ -426,9 +439,11 @@ internal sealed class Workers(
             }
             else if (assignment.Record <= safe && before?.IsSent != false && HasRoom(worker) && jobs.Find(assignment.Ticket.Job) is { Content: { } content } job)
             {
-                offers.Add(OfferOf(job, assignment, content) with { After = before?.Ticket.Job });
+                Offer offer = OfferOf(job, assignment, content) with { After = before?.Ticket.Job };
+                long bytes = offer.NeedsLoading ? 0 : job.Facts.Bytes + ProofBytes(offer, offers);
+                offers.Add(offer);
                 assignment.IsSent = true;
-                worker.Unseen = (worker.Unseen.Bytes + job.Facts.Bytes, worker.Answered + 1);
+                worker.Unseen = (worker.Unseen.Bytes + bytes, worker.Answered + 1);
                 jobs.SetNeedsContent(job.Id, false);
             }
         }

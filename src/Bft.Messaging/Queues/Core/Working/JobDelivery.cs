@@ -12,6 +12,9 @@ internal sealed class JobDelivery(Offer offer, long arrivedAtMs)
     /// <summary>The job's content, or null until it is loaded.</summary>
     public object? Content { get; set; } = offer.NeedsLoading ? null : offer.Content;
 
+    /// <summary>The hash of the key in its content, once that was needed.</summary>
+    public ulong? Key { get; set; }
+
     /// <summary>The number of this delivery, from 1.</summary>
     public int Number => offer.Ticket.Count + 1;
 

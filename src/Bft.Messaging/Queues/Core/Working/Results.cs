@@ -19,7 +19,7 @@ internal sealed class Results
     /// <summary>The jobs that are becoming dead letters.</summary>
     public int Dying { get; private set; }
 
-    /// <summary>The jobs that have become dead letters, with the reason. The host takes them.</summary>
+    /// <summary>The jobs that have become dead letters, with the reason. The host takes each when it has announced it.</summary>
     public Queue<(JobDelivery Delivery, string Reason)> DeadLetters { get; } = new(); // bound: MaxAckPending
 
     public IEnumerable<Ticket> Tickets => _unsettled.Values.Select(one => one.Result.Ticket);

@@ -80,7 +80,7 @@ internal sealed class Worker(ulong run, QueueSettings settings, MemberClock cloc
 
     private bool HasNews => _results.HasUnreported || Capacity != _reportedCapacity;
 
-    private int Limit => IsStopping ? 0 : Math.Max(0, settings.MaxAckPending - _results.Dying);
+    private int Limit => IsStopping ? 0 : Math.Max(0, settings.MaxAckPending - _results.Dying - DeadLetters.Count);
 
     private int Capacity => Math.Min(Limit, _running.Count + Demand);
 
@@ -161,7 +161,7 @@ internal sealed class Worker(ulong run, QueueSettings settings, MemberClock cloc
 
             _running.Add(job);
             _runningJobs.Add(job.Id);
-            _runningKeys.Add(job.Offer.Key);
+            _runningKeys.Add(job.Key!.Value);
             Extend(job);
             return job;
         }
@@ -252,7 +252,7 @@ internal sealed class Worker(ulong run, QueueSettings settings, MemberClock cloc
 #if PLANTED
         held = Crypto.Planted.Is("group-running-jobs-unlisted") ? _results.Tickets : held;
 #endif
-        return new Opening(stamp, SubjectClaim.Of(settings.Subjects), settings.IsolatesSuspects, [.. held.Distinct()]);
+        return new Opening(stamp, SubjectClaim.Of(settings.Subjects), settings.IsolatesSuspects, settings.DuplicateWindow, [.. held.Distinct()]);
     }
 
     private void Add(JobDelivery job)
@@ -296,7 +296,7 @@ internal sealed class Worker(ulong run, QueueSettings settings, MemberClock cloc
 
     /// <summary>A reset or a late acknowledgement frees a key at the leader while its job still runs here.</summary>
     private bool MayBegin(JobDelivery job) => job is { IsBehind: false, Content: not null } && !_runningJobs.Contains(job.Id)
-        && (job.Offer.Key == 0 || !_runningKeys.Contains(job.Offer.Key));
+        && ((job.Key ??= settings.KeyOf(job.Content)) == 0 || !_runningKeys.Contains(job.Key.Value));
 
     private void End(JobDelivery job, JobOutcome outcome, long delayMs = 0, string reason = "", int deliveries = 0)
     {
@@ -333,7 +333,7 @@ internal sealed class Worker(ulong run, QueueSettings settings, MemberClock cloc
         else if (_running.Remove(job))
         {
             _runningJobs.Remove(job.Id);
-            _runningKeys.Remove(job.Offer.Key);
+            _runningKeys.Remove(job.Key!.Value);
         }
 
         if (_held.GetValueOrDefault(job.Id) == job)

@@ -16,6 +16,13 @@ internal sealed class WorkerSession(ulong run, MemberClock clock)
     /// <summary>Without an answer for this long, a worker has just the time to reach its leader through another witness.</summary>
     private const long ContactMs = HeartbeatMs + AnswerTimeoutMs;
 
+    private const int WindowBytesMax = 512 << 10;
+    private const int WindowBytesMin = 16 << 10;
+
+    /// <summary>A window that has shrunk doubles this often.</summary>
+    private const long WidenEveryMs = 300_000;
+
+    private (int Bytes, long SinceMs) _window = (WindowBytesMax, 0);
     private long _number = 1;
     private long _stamp;
     private long _reports;
@@ -32,6 +39,9 @@ internal sealed class WorkerSession(ulong run, MemberClock clock)
 
     /// <summary>The term of this session, or of the last.</summary>
     public TermId Term { get; private set; }
+
+    /// <summary>About how much the leader may send at a time. It shrinks after a late answer, because the line may be slow.</summary>
+    public int WindowBytes => (int)Math.Min(WindowBytesMax, (long)_window.Bytes << (int)Math.Min(8, (clock.NowMs - _window.SinceMs) / WidenEveryMs));
 
     public Knock Knock => new(run, _number);
 
@@ -75,7 +85,13 @@ internal sealed class WorkerSession(ulong run, MemberClock clock)
     {
         bool hasLostContact = _hasContact && clock.NowMs - _heardSentAt.MonotonicMs >= ContactMs;
         _hasContact &= !hasLostContact;
-        return hasLostContact || (Route is not null && !MayReport && clock.NowMs >= DueMs);
+        bool isLate = hasLostContact || (Route is not null && !MayReport && clock.NowMs >= DueMs);
+        if (isLate && Route is not null)
+        {
+            _window = (Math.Max(WindowBytesMin, WindowBytes / 8), clock.NowMs);
+        }
+
+        return isLate;
     }
 
     public void End()
@@ -90,7 +106,7 @@ internal sealed class WorkerSession(ulong run, MemberClock clock)
     {
         _sentAt = clock.Now;
         _reports++;
-        return new Report(run, _number, Term, _reports) { Seen = _answers, Opening = _reports == 1 ? opening(_stamp) : null };
+        return new Report(run, _number, Term, _reports) { Seen = _answers, WindowBytes = WindowBytes, Opening = _reports == 1 ? opening(_stamp) : null };
     }
 
     /// <summary>Returns false unless the answer is this session's next one.</summary>
