@@ -24,6 +24,9 @@ public sealed class ForgeryTests
     /// <summary><see cref="ReaderLiar"/> forges heads, in runs with proofs.</summary>
     private static readonly string[] Heads = ["ListingFrame.Head", "ListingFrame.HeadEntries"];
 
+    /// <summary>Witnesses pass these on unread. The members' checks have tests of their own, in Bft.Messaging.Tests.</summary>
+    private static readonly string[] Relayed = ["RelayFrame.Payload"];
+
     /// <summary>The wire format has no place for these.</summary>
     private static readonly string[] Unsent = ["BatchFrame.HandOver.Statements"];
 
@@ -39,7 +42,7 @@ public sealed class ForgeryTests
             .SelectMany(frame => SignedParts(frame, frame.Name, depth: 0));
 
         Assert.Equal(
-            fields.Except([.. PartsOfOtherFields, .. Votes, .. Releases, .. Heads, .. Unsigned, .. Unsent], StringComparer.Ordinal)
+            fields.Except([.. PartsOfOtherFields, .. Votes, .. Releases, .. Heads, .. Unsigned, .. Relayed, .. Unsent], StringComparer.Ordinal)
                 .Order(StringComparer.Ordinal),
             SignedFields.All.Select(one => one.Name).Order(StringComparer.Ordinal),
             StringComparer.Ordinal);

@@ -49,8 +49,8 @@ public class ForwardCompatibilityTests
     [Fact]
     public void The_number_after_the_last_frame_s_is_an_unknown_field_s()
     {
-        Assert.IsType<WelcomeFrame>(Decode<IPublishReply>([0x1a, 0, 0xea, 1, 0]));
-        Assert.IsType<MalformedFrame>(Decode<IPublishReply>([0x1a, 0, 0xe2, 1, 0]));
+        Assert.IsType<WelcomeFrame>(Decode<IPublishReply>([0x1a, 0, 0x8a, 2, 0]));
+        Assert.IsType<MalformedFrame>(Decode<IPublishReply>([0x1a, 0, 0x82, 2, 0]));
     }
 
     [Fact]
