@@ -111,7 +111,7 @@ internal sealed class IdleTimeout : IAsyncDisposable
 
             // A quorum is not required, because a witness seems lost while its connection is full of a batch.
             bool isBusy = line?.IsBusy(waited, moved) == true && _watch.WasReached && _watch.KnownCause is null;
-            TimeSpan firstAnswer = chosenFirstAnswer ?? (_watch.WasConnected ? SlowFirstAnswer : FirstAnswer);
+            TimeSpan firstAnswer = chosenFirstAnswer ?? (_watch.WasConnected || _watch.IsStillDialing ? SlowFirstAnswer : FirstAnswer);
             TimeSpan? limit = _watch.WasReached ? timeout : firstAnswer;
             if (_watch.IsHopeless || (waited > limit && !isBusy))
             {

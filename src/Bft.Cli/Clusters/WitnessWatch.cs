@@ -38,6 +38,9 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
     /// <summary>Whether a witness has accepted a connection. If it is silent then, it or this machine is busy, so waiting may help.</summary>
     public bool WasConnected => Transferred().Bytes > 0 && _wrongPins.Count < Cluster.Witnesses.Count;
 
+    /// <summary>Whether no call has failed yet. A dial ends within seconds, unless this machine is too busy to begin it.</summary>
+    public bool IsStillDialing => Cluster.Witnesses.All(witness => KnownProblemOf(witness) is null);
+
     public TimeProvider Time => session.Time;
 
     /// <summary>Whether this is a worker with a leader. It calls one witness, and its leader reaches a quorum.</summary>
@@ -303,8 +306,10 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         }
     }
 
-    private string ProblemOf(WitnessEntry witness) => _problems.GetValueOrDefault(witness.Index.Value)
-        ?? (Directory?.HasAnswered(witness.Index, out string? problem) == false ? problem : null) ?? "no answer.";
+    private string ProblemOf(WitnessEntry witness) => KnownProblemOf(witness) ?? "no answer.";
+
+    private string? KnownProblemOf(WitnessEntry witness) => _problems.GetValueOrDefault(witness.Index.Value)
+        ?? (Directory?.HasAnswered(witness.Index, out string? problem) == false ? problem : null);
 
     private string Missing() => string.Join(' ', Cluster.Witnesses
         .Where(witness => !IsAnswering(witness))
