@@ -41,6 +41,7 @@ internal sealed class Tunnels
     private readonly Link[] _links;
     private ulong _chance;
     private Link _home;
+    private Link? _lastUsed;
     private int _lastProbed;
     private long _probeAtMs;
     private long _probePauseMs = WorkerSession.AnswerTimeoutMs;
@@ -131,6 +132,7 @@ internal sealed class Tunnels
     public void OnSessionBegun(int witness)
     {
         _home = _links[witness];
+        _lastUsed = _home;
         _hasProbed = false;
         _isProbeUnanswered = false;
         foreach (Link link in _links)
@@ -142,10 +144,16 @@ internal sealed class Tunnels
 
     public void OnSessionEnded() => _probeAtMs = _clock.NowMs + WorkerSession.AnswerTimeoutMs;
 
-    /// <summary>The home may be holding frames back, so the next session must go through another witness.</summary>
+    /// <summary>The home or the last session's witness may be holding frames back, so the next session must go through another.</summary>
     public void OnLate()
     {
-        _home.ShunnedUntilMs = _clock.NowMs + Workers.SilenceMs;
+        Link[] suspects = [_home, _lastUsed ?? _home];
+        bool leavesTooFew = _links.Count(link => !IsShunned(link.Place) && !suspects.Contains(link)) < _size.OneCorrect;
+        foreach (Link link in _links.Where(link => leavesTooFew || suspects.Contains(link)))
+        {
+            link.ShunnedUntilMs = suspects.Contains(link) ? _clock.NowMs + Workers.SilenceMs : 0;
+        }
+
         _probeAtMs = _clock.NowMs;
     }
 
@@ -246,10 +254,10 @@ internal sealed class Tunnels
             link.Knocked = default;
         }
 
-        for (int probed = 0; probed < _size.OneCorrect;)
+        for (int probed = 0, passed = 0; probed < _size.OneCorrect && passed < _links.Length; passed++)
         {
             _lastProbed = (_lastProbed + 1) % _links.Length;
-            if (_links[_lastProbed] != _home)
+            if (_links[_lastProbed] != _home && !IsShunned(_lastProbed))
             {
                 _links[_lastProbed].ProbedUntilMs = _clock.NowMs + WorkerSession.AnswerTimeoutMs;
                 probed++;

@@ -179,8 +179,8 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
         }
     }
 
-    /// <param name="hasGap">Whether open jobs are gone. Those that lack their content then become no dead letters.</param>
-    public void Advance(bool hasGap)
+    /// <param name="gap">Open jobs that are gone. Without their content, they cannot become dead letters.</param>
+    public void Advance(JobRange? gap)
     {
         // A late record of an earlier term must not take a job from the worker that has it.
         foreach (JobId id in _overruled.Count == 0 ? [] : _overruled.Where(_current.ContainsKey).ToArray())
@@ -190,9 +190,13 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
 
         _overruled.Clear();
         _dying.RemoveAll(TryPassToHost);
-        foreach (Assignment dying in hasGap ? _dying : [])
+        foreach (Assignment dying in _dying)
         {
-            End(dying, mark => mark.Counted(dueMs: 0));
+            JobId job = dying.Ticket.Job;
+            if (gap is { } gone && gone.Stream == job.Stream && !(job.At < gone.From) && job.At < gone.To)
+            {
+                End(dying, mark => mark.Counted(dueMs: 0));
+            }
         }
     }
 

@@ -175,7 +175,7 @@ internal sealed class Leader : IProgressListener
         ReviewDuplicateWindow();
         if (!_isStopping)
         {
-            _assignments.Advance(hasGap: Intake.Gap is not null);
+            _assignments.Advance(Intake.Gap);
         }
 
         TermPhase before = Term.Phase;

@@ -32,7 +32,7 @@ internal sealed class WorkerSession(ulong run, MemberClock clock)
     private Moment _heardSentAt;
     private Moment? _confirmedAt;
     private long _termHeardAtMs;
-    private bool _hasContact;
+    private long? _contactEndsAtMs; // counts from the last report that was answered, or else from the first that was not
 
     /// <summary>The way to the leader, or null between two sessions.</summary>
     public FrameRoute? Route { get; private set; }
@@ -53,7 +53,7 @@ internal sealed class WorkerSession(ulong run, MemberClock clock)
     public long DueMs => _sentAt.MonotonicMs + (MayReport ? HeartbeatMs : AnswerTimeoutMs);
 
     /// <summary>When <see cref="TakeLateness"/> may become true, or the next heartbeat is due.</summary>
-    public long NextMs => Math.Min(Route is null ? long.MaxValue : DueMs, _hasContact ? _heardSentAt.MonotonicMs + ContactMs : long.MaxValue);
+    public long NextMs => Math.Min(Route is null ? long.MaxValue : DueMs, _contactEndsAtMs ?? long.MaxValue);
 
     public bool HasLease =>
 #if PLANTED
@@ -80,12 +80,12 @@ internal sealed class WorkerSession(ulong run, MemberClock clock)
         return true;
     }
 
-    /// <summary>Returns true if an answer is late, and once if the leader has not been reached for long, in whatever sessions.</summary>
+    /// <summary>Returns true if an answer is late, or if the leader has not been reached for long, in whatever sessions.</summary>
     public bool TakeLateness()
     {
-        bool hasLostContact = _hasContact && clock.NowMs - _heardSentAt.MonotonicMs >= ContactMs;
-        _hasContact &= !hasLostContact;
+        bool hasLostContact = clock.NowMs >= _contactEndsAtMs;
         bool isLate = hasLostContact || (Route is not null && !MayReport && clock.NowMs >= DueMs);
+        _contactEndsAtMs = isLate ? null : _contactEndsAtMs;
         if (isLate && Route is not null)
         {
             _window = (Math.Max(WindowBytesMin, WindowBytes / 8), clock.NowMs);
@@ -105,6 +105,7 @@ internal sealed class WorkerSession(ulong run, MemberClock clock)
     public Report NextReport(Func<long, Opening> opening)
     {
         _sentAt = clock.Now;
+        _contactEndsAtMs ??= clock.NowMs + ContactMs;
         _reports++;
         return new Report(run, _number, Term, _reports) { Seen = _answers, WindowBytes = WindowBytes, Opening = _reports == 1 ? opening(_stamp) : null };
     }
@@ -123,7 +124,7 @@ internal sealed class WorkerSession(ulong run, MemberClock clock)
         {
             _heard = _reports;
             _heardSentAt = _sentAt;
-            _hasContact = true;
+            _contactEndsAtMs = _sentAt.MonotonicMs + ContactMs;
         }
 
         if (answer.IsConfirmed)
