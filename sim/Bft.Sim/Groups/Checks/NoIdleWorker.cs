@@ -53,6 +53,9 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         IEnumerable<JobStory> fetched = topic.Stories.Where(story => story is { Job.IsDeleted: true, Calls: [], Holders.Count: > 0 });
         sinceMs = Math.Max(sinceMs, fetched.Max(story => story.SavedAtMs) ?? 0);
         long limitMs = TripsMs + (Array.Exists(processes, MayBeMissed) ? GroupPlan.SilenceMs + (2 * TripsMs) : 0);
+
+        // Q2: a leader that finds records deleted waits for a rival that it cannot know of.
+        limitMs += Run.Records.Streams.Exists(stream => stream.Floor > 0) ? TakeOverMs : 0;
         foreach (JobStory story in unsaved)
         {
             bool couldRun = !isExcused && story.IsOpen && IsDue(story) && !IsBehindItsCopy(story)
