@@ -45,7 +45,8 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         bool isExcused = Array.Exists(unsaved, MustRunAlone) || NowMs <= Plan.TypoUntilMs
             || (Plan.HasLiar && NowMs <= GroupPlan.FaultsEndMs + GroupPlan.SilenceMs)
             || (Run.OutageUntilMs > 0 && NowMs <= Run.OutageUntilMs + GroupPlan.SilenceMs);
-        long sinceMs = Math.Max(topic.Generation - GroupPlan.EpochMs, processes.Select(process => process.EndedAtMs ?? process.StartedAtMs).DefaultIfEmpty().Max());
+        long sinceMs = processes.Select(process => process.EndedAtMs ?? process.StartedAtMs).DefaultIfEmpty().Max();
+        sinceMs = Math.Max(sinceMs, topic.Generation - GroupPlan.EpochMs);
         sinceMs = Math.Max(sinceMs, processes.Min(process => process.IdleSinceMs) ?? NowMs);
         sinceMs = Math.Max(sinceMs, _duelAtMs + TakeOverMs);
 

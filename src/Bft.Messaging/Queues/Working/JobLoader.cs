@@ -174,7 +174,8 @@ internal sealed class JobLoader : IAsyncDisposable
         await _permits.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            if (_lastBatch is { } last && new Slot(last.Header.Id, last.Sequence) == slot && job.Index < last.Count && last.NextSelected(job.Index) == job.Index)
+            if (_lastBatch is { } last && new Slot(last.Header.Id, last.Sequence) == slot
+                && job.Index < last.Count && last.NextSelected(job.Index) == job.Index)
             {
                 return (MessageDecoder.DecodeWhole(_bus, last[job.Index]), false);
             }

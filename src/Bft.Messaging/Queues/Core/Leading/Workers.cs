@@ -209,7 +209,8 @@ internal sealed class Workers(
     {
         IsRetry = job.Mark.Origin is not null,
         HasCrashedAlone = job.Mark.Suspicion.HasFlag(Suspicion.CrashedAlone),
-        NeedsLoading = job.Facts.IsLarge || (assignment.Worker.Route != FrameRoute.Local && job.Facts.Bytes > 2L * assignment.Worker.WindowBytes),
+        NeedsLoading = job.Facts.IsLarge
+            || (assignment.Worker.Route != FrameRoute.Local && job.Facts.Bytes > 2L * assignment.Worker.WindowBytes),
     };
 
     private static bool IsHungry(RemoteWorker worker) => worker.Jobs.Count < worker.Capacity + worker.Prefetch;
@@ -437,7 +438,8 @@ internal sealed class Workers(
                 assignments.Release(assignment);
                 NoteHunger(worker);
             }
-            else if (assignment.Record <= safe && before?.IsSent != false && HasRoom(worker) && jobs.Find(assignment.Ticket.Job) is { Content: { } content } job)
+            else if (assignment.Record <= safe && before?.IsSent != false && HasRoom(worker)
+                && jobs.Find(assignment.Ticket.Job) is { Content: { } content } job)
             {
                 Offer offer = OfferOf(job, assignment, content) with { After = before?.Ticket.Job };
                 long bytes = offer.NeedsLoading ? 0 : job.Facts.Bytes + ProofBytes(offer, offers);
