@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
-using Bft.Protocol.Model;
 
 namespace Bft.Messaging.Tests;
 
