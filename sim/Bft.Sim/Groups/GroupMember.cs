@@ -202,7 +202,11 @@ internal sealed class GroupMember : ITunnelOutputs
 
     private void Advance()
     {
-        Array.ForEach(_member.Advance(), _handlers.OnOverrun);
+        foreach (JobDelivery overrun in _member.Advance())
+        {
+            _handlers.OnOverrun(overrun);
+        }
+
         _member.Worker.DeadLetters.Clear();
         if (_member.Leader is not { } leader)
         {

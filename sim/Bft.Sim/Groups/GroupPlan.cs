@@ -30,7 +30,8 @@ internal sealed record GroupPlan
         IsGroup = !OneIn(10);
         Topics = IsGroup && OneIn(5) ? 2 : 1;
         Members = IsGroup ? random.Next(Topics, 5) : 1;
-        (HasStalls, FaultsPerMinute) = (IsGroup && OneIn(3), OneIn(4) ? 0 : random.Next(25));
+        HasStalls = IsGroup && OneIn(3);
+        FaultsPerMinute = OneIn(4) ? 0 : random.Next(25);
         (DelayMaxMs, SkewMaxMs) = (random.Next(1, 5) * TickMs, OneIn(4) ? random.Next(OneIn(3) ? 20_000 : 2000) : 0);
         (HasKillers, HasDelayedJobs, HasLargeJobs, HasManyStreams) = (OneIn(4), OneIn(3), OneIn(4), OneIn(20));
         (DeletesJobs, HasResets, HasRetries) = (OneIn(4), IsGroup && OneIn(8), IsGroup && OneIn(4));

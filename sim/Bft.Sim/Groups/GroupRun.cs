@@ -26,7 +26,8 @@ internal sealed class GroupRun
 
     public GroupRun(ulong seed, HostMistake mistake = HostMistake.None)
     {
-        (Random, Mistake) = (new Random((int)(Hashes.Mix(seed) >> 33)), mistake);
+        Random = new Random((int)(Hashes.Mix(seed) >> 33));
+        Mistake = mistake;
         Plan = seed % 50 == 0
             ? new GroupPlan(members: seed % 1000 == 0 ? 300 : seed % 100 == 0 ? 30 : 3)
             : new GroupPlan(Random, new Random((int)(seed % int.MaxValue)));

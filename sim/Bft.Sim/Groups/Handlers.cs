@@ -81,7 +81,8 @@ internal sealed class Handlers(GroupRun run, Worker worker, ProcessLife life)
             }
 
             Begin(delivery);
-            (worker.Demand, busy) = (worker.Demand - 1, busy + 1);
+            worker.Demand--;
+            busy++;
         }
 
         worker.Demand = run.Plan.Settings.AwaitsHandlers || busy == 0 ? worker.Demand : 0;

@@ -37,7 +37,8 @@ internal sealed class RecordFeed(GroupRun run, Leader leader, JobTopic jobs, Pre
 
         if (_search is { } search && HasReached(search.Ends))
         {
-            (_searched, _search) = (search.Number, null);
+            _searched = search.Number;
+            _search = null;
             leader.OnSearched(search.Number);
         }
 

@@ -47,7 +47,7 @@ internal sealed class MemberLoop
             IsolatesSuspects = options.IsolateSuspects,
             Subjects = options.Subjects,
             AllowsGaps = options.AllowGaps,
-            SharedBytes = _calls is null ? 0 : FormatLimits.ChunkBytesTarget,
+            NeighbourBytes = _calls is null ? 0 : FormatLimits.ChunkBytesTarget,
         };
         ulong run = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
         Shared = new SharedMember(new Member(run, bus.Client.Identity, store.Subject, settings, _calls), bus.Options.Time, bus.Client.Time);

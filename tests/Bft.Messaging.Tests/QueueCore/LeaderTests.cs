@@ -141,7 +141,10 @@ public sealed class LeaderTests
         Read(first, jobs);
         group.Run(first, 100, workers);
         JobDelivery[] running = [.. workers.Select(worker => worker.TryTake()!)];
-        Array.ForEach(workers, worker => worker.Demand = 0);
+        foreach (Worker worker in workers)
+        {
+            worker.Demand = 0;
+        }
 
         MemoryGroup.Host second = group.Elect();
         Read(second, jobs);
@@ -267,7 +270,13 @@ public sealed class LeaderTests
         return new JobFacts(new JobId(key, new Offset(batch, 0)), DueMs: 0, Key: 0, Bytes: 10, EndsBatch: true);
     }
 
-    private static void Read(MemoryGroup.Host host, params JobFacts[] jobs) => Array.ForEach(jobs, job => host.Leader.Intake.OnRead(job, "job"));
+    private static void Read(MemoryGroup.Host host, params JobFacts[] jobs)
+    {
+        foreach (JobFacts job in jobs)
+        {
+            host.Leader.Intake.OnRead(job, "job");
+        }
+    }
 
     /// <summary>Begins a job under a leader that then crashes.</summary>
     private static JobDelivery Begin(MemoryGroup group, Worker worker, JobFacts job)

@@ -48,7 +48,7 @@ internal sealed record QueueSettings(int MaxAckPending, int MaxDeliver, long? Ac
     public bool AllowsGaps { get; init; }
 
     /// <summary>What a job that is fetched without its neighbours may keep in memory beside its own bytes.</summary>
-    public int SharedBytes { get; init; }
+    public int NeighbourBytes { get; init; }
 
     public long ShareBytes => CacheBytesMax / 3;
 }

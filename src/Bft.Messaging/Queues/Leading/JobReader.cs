@@ -141,8 +141,7 @@ internal sealed class JobReader(
     private async Task<List<JobRange>> FeedCopiesAsync(JobRange gap, ParkedMessages parked, int reading, CancellationToken cancellationToken)
     {
         List<JobRange> between = [];
-        JobId[] jobs = parked.Use(index =>
-            index.Messages.Where(id => id.Stream == gap.Stream && !(id.At < gap.From) && id.At < gap.To).Order(JobId.Order).ToArray());
+        JobId[] jobs = parked.Use(index => index.Messages.Where(gap.Contains).Order(JobId.Order).ToArray());
         await foreach (Delivery copy in parked.ReadAsync(jobs, cancellationToken).ConfigureAwait(false))
         {
             between.Add(gap with { To = JobDecoder.RangeOf(copy).From });

@@ -43,4 +43,7 @@ internal readonly record struct JobId(StreamKey Stream, Offset At)
 
 /// <summary>The jobs of one stream from one offset up to, and not including, another.</summary>
 [StructLayout(LayoutKind.Sequential, Pack = 4)]
-internal readonly record struct JobRange(StreamKey Stream, Offset From, Offset To);
+internal readonly record struct JobRange(StreamKey Stream, Offset From, Offset To)
+{
+    public bool Contains(JobId job) => job.Stream == Stream && !(job.At < From) && job.At < To;
+}

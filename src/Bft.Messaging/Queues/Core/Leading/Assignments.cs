@@ -25,8 +25,6 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
 
     public IReadOnlyCollection<JobId> Orphans => _orphans;
 
-    public bool HasDying => _dying.Count + DeadLetters.Count > 0;
-
     /// <summary>Tells whether a worker may have a job. If not, the leader needs the job's content.</summary>
     public bool IsAtWorker(JobId id) => _current.TryGetValue(id, out Assignment? known)
         ? known is { IsSent: true, Death: null }
@@ -192,8 +190,7 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
         _dying.RemoveAll(TryPassToHost);
         foreach (Assignment dying in _dying)
         {
-            JobId job = dying.Ticket.Job;
-            if (gap is { } gone && gone.Stream == job.Stream && !(job.At < gone.From) && job.At < gone.To)
+            if (gap is { } gone && gone.Contains(dying.Ticket.Job))
             {
                 End(dying, mark => mark.Counted(dueMs: 0));
             }

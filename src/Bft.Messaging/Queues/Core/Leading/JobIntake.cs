@@ -175,7 +175,7 @@ internal sealed class JobIntake(
         }
 
         Offset from = range.From;
-        IEnumerable<JobId> held = progress.Claimed.Where(id => id.Stream == range.Stream && !(id.At < range.From) && id.At < range.To);
+        IEnumerable<JobId> held = progress.Claimed.Where(range.Contains);
         foreach (JobId id in held.Where(IsAtWorker).Order(JobId.Order).ToArray())
         {
             PassOver(range with { From = from, To = id.At });
@@ -283,7 +283,7 @@ internal sealed class JobIntake(
         foreach (OpenJob job in jobs.Upcoming().Take(4 * settings.ReadyMax).Where(job => job.Content is null).Distinct())
         {
             yield return job;
-            bytes += job.Facts.Bytes + (job.Id == next ? 0 : settings.SharedBytes);
+            bytes += job.Facts.Bytes + (job.Id == next ? 0 : settings.NeighbourBytes);
             next = job.Id with { At = job.Id.Range(job.Facts.EndsBatch).To };
             if (bytes >= settings.ShareBytes)
             {

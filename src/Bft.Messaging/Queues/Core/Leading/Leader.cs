@@ -494,7 +494,11 @@ internal sealed class Leader : IProgressListener
         changes = Crypto.Planted.Is("group-records-forget-acks") ? changes with { Finished = [], Unhandled = [] } : changes;
         if (Crypto.Planted.Is("group-key-moves-before-its-result") && changes.Marks.Any(mark => _jobs.Find(mark.Id)?.Facts.Key > 0))
         {
-            changes.Finished.ToList().ForEach(_changes.Finish);
+            foreach (JobRange finished in changes.Finished.ToList())
+            {
+                _changes.Finish(finished);
+            }
+
             changes = changes with { Finished = [] };
         }
 #endif

@@ -418,7 +418,7 @@ internal sealed class Workers(
     /// <summary>A job's proof holds its whole chunk, which its neighbours in an answer share.</summary>
     private long ProofBytes(Offer offer, List<Offer> earlier) =>
         (offer.Content as ISharingContent)?.Shared is var (part, bytes) && part != (earlier.LastOrDefault()?.Content as ISharingContent)?.Shared?.Part
-            ? Math.Min(bytes, settings.SharedBytes)
+            ? Math.Min(bytes, settings.NeighbourBytes)
             : 0;
 
     private List<Offer> TakeOffers(RemoteWorker worker, long safe)

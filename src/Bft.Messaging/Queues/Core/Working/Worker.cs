@@ -9,7 +9,7 @@ namespace Bft.Messaging;
 internal sealed class Worker(ulong run, QueueSettings settings, MemberClock clock)
 {
     /// <summary>A job that has waited this long goes back, because another worker may be idle.</summary>
-    public const long WaitMaxMs = 100;
+    private const long WaitMaxMs = 100;
 
     /// <summary>A job that ends this soon after its arrival earns one more in advance, and a later one costs one.</summary>
     private const long FastMs = WaitMaxMs / 2;
@@ -295,8 +295,16 @@ internal sealed class Worker(ulong run, QueueSettings settings, MemberClock cloc
     }
 
     /// <summary>A reset or a late acknowledgement frees a key at the leader while its job still runs here.</summary>
-    private bool MayBegin(JobDelivery job) => job is { IsBehind: false, Content: not null } && !_runningJobs.Contains(job.Id)
-        && ((job.Key ??= settings.KeyOf(job.Content)) == 0 || !_runningKeys.Contains(job.Key.Value));
+    private bool MayBegin(JobDelivery job)
+    {
+        if (job.IsBehind || job.Content is null || _runningJobs.Contains(job.Id))
+        {
+            return false;
+        }
+
+        job.Key ??= settings.KeyOf(job.Content);
+        return job.Key == 0 || !_runningKeys.Contains(job.Key.Value);
+    }
 
     private void End(JobDelivery job, JobOutcome outcome, long delayMs = 0, string reason = "", int deliveries = 0)
     {
