@@ -18,9 +18,9 @@ internal static class GroupShowCommand
               bft group show mill
               bft group show mill --topic jobs --json
 
-            The open jobs include the running and the delayed ones. A member is working if it holds jobs and was heard
-            within 10 s, and silent if it was not. An idle member writes nothing, so it may have crashed since it was last
-            heard. The other members find that out when a job waits for it.
+            The open jobs include the running and the delayed ones. A member that holds jobs is working if its leader
+            was heard within 10 s, and silent otherwise. An idle group writes nothing, so all its members may have crashed
+            since it was last heard.
             """,
     };
 

@@ -21,7 +21,7 @@ import { card, note, table, tag } from "./parts.js";
 /** @typedef {{name: string, problem: string | null, mayLackTopics: boolean, topics: GroupTopic[]}} Group */
 
 export const MEMBERS_CLAIM = "members' claims";
-export const IDLE_NOTE = "An idle member writes nothing, so it may have crashed since it was last heard.";
+export const IDLE_NOTE = "An idle group writes nothing, so all its members may have crashed since it was last heard.";
 export const JOB_COLUMNS = ["Topic", "Open:number", "Running:number", "Delayed:number", "Oldest job:number", "Dead:number"];
 
 /** @param {import("./visit.js").Visit} visit */
