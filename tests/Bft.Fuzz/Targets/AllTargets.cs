@@ -21,6 +21,7 @@ internal static class AllTargets
         ("proposal-file", () => new ProposalFileTarget()),
         ("group-record", () => new GroupRecordTarget()),
         ("progress-record", () => new ProgressRecordTarget()),
+        ("group-frame", () => new GroupFrameTarget()),
         ("order-record", () => new OrderRecordTarget()),
         ("order-proof", () => new OrderProofTarget()),
         ("large-manifest", () => new LargeManifestTarget()),

@@ -48,15 +48,7 @@ internal sealed class FrameSigner(MessageBus bus, JoinFrame tunnel)
             return null;
         }
 
-        try
-        {
-            V1.GroupMessage message = V1.GroupMessage.Parser.ParseFrom(payload[HeadBytes..]);
-            return GroupFrameCodec.FromMessage(message, proofs.Verify(message.Answer)) is { } frame ? (sender, frame) : null;
-        }
-        catch (Exception error) when (error is InvalidProtocolBufferException or InvalidDataException)
-        {
-            return null;
-        }
+        return GroupFrameCodec.TryParse(payload[HeadBytes..], proofs.Verify) is { } frame ? (sender, frame) : null;
     }
 
     private byte[] StatementOf(ReadOnlySpan<byte> message)

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using V1 = Bft.Wire.V1;
 
 namespace Bft.Messaging;
@@ -5,6 +6,8 @@ namespace Bft.Messaging;
 /// <summary>Turns the frames of a session into the messages of group.proto, and back. <see cref="JobProofs"/> adds the jobs' content.</summary>
 internal static class GroupFrameCodec
 {
+    private static readonly MessageParser<V1.GroupMessage> Parser = V1.GroupMessage.Parser.WithDiscardUnknownFields(true);
+
     public static V1.GroupMessage ToMessage(GroupFrame frame)
     {
         V1.GroupMessage message = frame switch
@@ -19,11 +22,23 @@ internal static class GroupFrameCodec
         return message;
     }
 
-    /// <summary>Returns null for a kind of a later version.</summary>
-    /// <param name="message">The message.</param>
-    /// <param name="contentOf">Returns an offered job, or its position if the worker must fetch it.</param>
-    /// <exception cref="InvalidDataException">A field is missing or out of its range.</exception>
-    public static GroupFrame? FromMessage(V1.GroupMessage message, Func<V1.GroupOffer, object> contentOf)
+    /// <summary>Returns null for a malformed frame, and for a kind of a later version.</summary>
+    /// <param name="bytes">The message.</param>
+    /// <param name="verify">See <see cref="JobProofs.Verify(V1.GroupAnswer)"/>.</param>
+    public static GroupFrame? TryParse(ReadOnlySpan<byte> bytes, Func<V1.GroupAnswer?, Func<V1.GroupOffer, object>> verify)
+    {
+        try
+        {
+            V1.GroupMessage message = Parser.ParseFrom(bytes);
+            return Read(message, verify(message.Answer));
+        }
+        catch (Exception error) when (error is InvalidProtocolBufferException or InvalidDataException)
+        {
+            return null;
+        }
+    }
+
+    private static GroupFrame? Read(V1.GroupMessage message, Func<V1.GroupOffer, object> contentOf)
     {
         TermId term = new(message.Term, message.Leader);
         return message switch
