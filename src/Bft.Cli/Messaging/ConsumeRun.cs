@@ -52,11 +52,12 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
         try
         {
             Interlocked.Increment(ref _busy);
-            await HandleAsync(job, ended.Token);
+            using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(ended.Token, job.CancellationToken);
+            await HandleAsync(job, stop.Token);
             idleTimeout.OnProgress();
             Interlocked.Decrement(ref _busy);
         }
-        catch (Exception error) when (error is not WorkerSetupException)
+        catch (Exception error) when (error is not WorkerSetupException && !job.CancellationToken.IsCancellationRequested)
         {
             // An output or a shell that fails is not the job's fault, so the command ends and the job is not given back.
             await ended.CancelAsync();

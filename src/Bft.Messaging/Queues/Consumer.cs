@@ -73,6 +73,15 @@ public sealed class Consumer : IAsyncDisposable
 
     internal void Extend(Job job) => _shared.Change(member => member.Worker.Extend(job.Delivery));
 
+    internal void ThrowIfFailed()
+    {
+        if (_shared.Failure is not null)
+        {
+            _hasThrownFailure = true;
+            _shared.ThrowIfFailed();
+        }
+    }
+
     private void End(Job job, Action<Worker, JobDelivery> end)
     {
         bool needsTurn;
@@ -126,11 +135,6 @@ public sealed class Consumer : IAsyncDisposable
             await _loop.Deliverable.WaitUntilAsync(_shared.Gate, TryTake, cancellationToken).ConfigureAwait(false);
             return jobs;
         }
-        catch (Exception error) when (error == _shared.Failure)
-        {
-            _hasThrownFailure = true;
-            throw;
-        }
         finally
         {
             if (demand > 0)
@@ -142,7 +146,7 @@ public sealed class Consumer : IAsyncDisposable
         bool TryTake()
         {
             cancellationToken.ThrowIfCancellationRequested();
-            _shared.ThrowIfFailed();
+            ThrowIfFailed();
             Worker worker = _shared.Now().Worker;
             ObjectDisposedException.ThrowIf(worker.IsStopping, this);
             while (jobs.Count < count && worker.TryTake() is { } next)

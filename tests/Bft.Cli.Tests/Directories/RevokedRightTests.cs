@@ -29,4 +29,28 @@ public sealed class RevokedRightTests
             return [.. change.GetProperty("revoked").EnumerateArray().Select(right => right.GetProperty("name").ToString())];
         }
     }
+
+    [Fact]
+    public async Task A_worker_that_loses_its_right_kills_its_command_and_leaves_the_job_to_another()
+    {
+        using TestCluster cluster = new();
+        await cluster.StartAsync(0, 1, 2, 3);
+        await cluster.OkAsync("client", "add", "alice");
+        await cluster.OkAsync("topic", "add", "jobs", "--publish", "client", "--read", "client,alice");
+        await cluster.OkAsync("group", "add", "mill", "--members", "client,alice");
+        await cluster.OkAsync("publish", "jobs", "long");
+        Task<BftResult> working = cluster.RunAsync(
+            "consume", "jobs", "--group", "mill", "--identity", "alice", "--max-deliver", "1", "--ack-wait", "1h",
+            "--exec", $"touch '{cluster["begun"]}'; exec sleep 3600");
+        while (!File.Exists(cluster["begun"]) && !working.IsCompleted)
+        {
+            await Task.Delay(50);
+        }
+
+        await cluster.OkAsync("group", "edit", "mill", "--remove-members", "alice");
+
+        BftResult stopped = await working;
+        Assert.True(stopped.ExitCode != 0 && stopped.Error.Contains("group/mill", StringComparison.Ordinal), stopped.ToString());
+        Assert.Equal("long", (await cluster.OkAsync("consume", "jobs", "--group", "mill", "-n", "1", "-t", "60", "--raw")).Output);
+    }
 }

@@ -54,6 +54,8 @@ internal sealed class HandlerLoop(Consumer consumer, ConsumeOptions options, Fun
         }
         catch (Exception error) when (!stop.IsCancellationRequested)
         {
+            // A consumer that has failed cancels its handlers, which must not make their jobs dead letters.
+            consumer.ThrowIfFailed();
             TimeSpan delay = options.RetryDelayAfter(job.DeliveryCount), afterOverrun = options.AckWait * OverrunDelayFactor;
             await (job.Delivery.HasOverrun && error is OperationCanceledException
                 ? job.NakAsync(delay < afterOverrun ? delay : afterOverrun, string.Create(
