@@ -88,7 +88,7 @@ internal sealed class SessionOpener(ClusterId cluster, ISigner identity)
             await ReadAsync<WelcomeFrame, TReply>(call.ResponseStream, limit.Token).ConfigureAwait(false);
             WasOpened = true;
         }
-        catch (RpcException refused) when (IsFull(refused))
+        catch (RpcException refused) when (refused.StatusCode == StatusCode.ResourceExhausted)
         {
             OnFull?.Invoke(CallFailures.Describe(refused));
             throw;
