@@ -50,7 +50,13 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
             GroupJob job = jobs[_next[s]];
             if (job.IsDeleted)
             {
-                intake.OnDeleted(topic.DeletedFrom(job));
+                JobRange deleted = topic.DeletedFrom(job);
+                if (intake.MustWaitAt(deleted))
+                {
+                    return;
+                }
+
+                intake.OnDeleted(deleted);
             }
             else if (!intake.TryPass(job.Range, job.Subject))
             {

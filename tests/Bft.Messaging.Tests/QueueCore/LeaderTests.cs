@@ -177,6 +177,27 @@ public sealed class LeaderTests
         Assert.Equal(1, Work(group, newcomer, idle));
     }
 
+    [Fact]
+    public void R12_a_gap_waits_until_a_worker_has_finished_the_jobs_before_it()
+    {
+        MemoryGroup group = new();
+        MemoryGroup.Host host = group.Elect();
+        JobRange deleted = JobIn(stream: 1, batch: 1).Id.Range(endsBatch: true);
+        Read(host, JobIn(stream: 1, batch: 0));
+        group.Run(host, 60_000);
+        Assert.True(host.Leader.Intake.MustWaitAt(deleted));
+
+        Worker worker = group.Hire();
+        group.Run(host, 0, worker);
+        JobDelivery running = worker.TryTake()!;
+        group.Run(host, 5000, worker);
+        Assert.True(host.Leader.Intake.MustWaitAt(deleted));
+
+        worker.Ack(running);
+        group.Run(host, 100, worker);
+        Assert.False(host.Leader.Intake.MustWaitAt(deleted));
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

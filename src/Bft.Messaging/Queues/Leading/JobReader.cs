@@ -12,12 +12,9 @@ internal sealed class JobReader(
     /// <summary>The leader reads ahead by itself, so the subscription needs less than its default.</summary>
     private const long QueueBytesMax = 4 << 20;
 
-    private static readonly TimeSpan BeforeGapPause = TimeSpan.FromSeconds(1);
-
     private readonly SubjectFilter? _subjects = consuming.Subjects is { } patterns ? new(patterns) : null;
     private DuplicateJobs? _duplicates;
     private int _duplicatesSince; // the intake's count of beginnings, when the ids were first collected
-    private bool _hasMetGap;
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -120,13 +117,9 @@ internal sealed class JobReader(
                 : await FeedCopiesAsync(RangeOf(gap, PositionIn(gap.Stream)), parked, reading, cancellationToken).ConfigureAwait(false));
         }
 
-        if (!consuming.AllowGaps && !_hasMetGap && uncopied.Exists(ranges => ranges.Exists(range => range.From < range.To)))
-        {
-            // A gap stops the consumer, and the reading may be ahead of the term. The jobs before the gap get their turn first.
-            _hasMetGap = true;
-            await shared.UntilAsync(leader => leader.Term.Phase == TermPhase.Leading, cancellationToken).ConfigureAwait(false);
-            await Task.Delay(BeforeGapPause, bus.Client.Time, cancellationToken).ConfigureAwait(false);
-        }
+        shared.Wake();
+        await shared.UntilAsync(leader => !uncopied.Exists(ranges => ranges.Exists(leader.Intake.MustWaitAt)), cancellationToken)
+            .ConfigureAwait(false);
 
         // An earlier leader may have finished these jobs, and its record of that may still be on its way.
         await store.CatchUpAsync(cancellationToken).ConfigureAwait(false);

@@ -162,6 +162,11 @@ internal sealed class JobIntake(
         changes.FinishUnhandled(id.Range(endsBatch: false));
     }
 
+    /// <summary>R12: tells whether the reading must wait before it passes on deleted jobs, so that the jobs before them can run.</summary>
+    /// <remarks>A gap takes its turn like a job. It stops the leader when a worker that holds nothing would get it.</remarks>
+    public bool MustWaitAt(JobRange deleted) => !settings.AllowsGaps && !AwaitsHeldJobs && HasOpenJobs(deleted)
+        && (jobs.Ready.Count > 0 || !workers.HasIdle);
+
     /// <summary>These jobs are deleted, lost or withheld. Returns true if one of them may not have been finished.</summary>
     /// <remarks>A job that a worker holds is left to that worker until it gives the job up, so the job keeps its key.</remarks>
     public bool OnDeleted(JobRange range)
@@ -315,9 +320,11 @@ internal sealed class JobIntake(
 #endif
         assignments.IsAtWorker(id);
 
+    private bool HasOpenJobs(JobRange range) => range.From < range.To && progress.OpenIn(range).Any();
+
     private void PassOver(JobRange range)
     {
-        if (!(range.From < range.To) || !progress.OpenIn(range).Any())
+        if (!HasOpenJobs(range))
         {
             return;
         }

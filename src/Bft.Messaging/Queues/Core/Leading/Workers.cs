@@ -43,6 +43,9 @@ internal sealed class Workers(
 
     public bool HasHungry => _hungry.Count > 0;
 
+    /// <summary>Whether a worker that wants jobs holds none.</summary>
+    public bool HasIdle => _hungry.Any(worker => worker.Jobs.Count == 0 && IsHungry(worker));
+
     /// <summary>Whether a worker waits for something that needs the lease.</summary>
     public bool AreWaiting => _owed.Count > 0;
 
