@@ -93,7 +93,7 @@ internal sealed class ClientEdits(DirectoryEdit edit, EditDraft draft)
 
     public void CheckAgainst(ClusterFile whole)
     {
-        if (edit.UnknownNames?.Find(name => whole.Rules.Clients.ClientWithName(name) is null) is { } unknown)
+        if (edit.UnknownNames?.Find(name => whole.Rules.Entries.ClientsOf(name) is null) is { } unknown)
         {
             throw NameLists.NoSuchName(unknown);
         }

@@ -5,7 +5,7 @@ using static Bft.Configuration.EditDraft;
 namespace Bft.Configuration;
 
 /// <summary>U1: names the consumers for which topics keep their messages.</summary>
-internal sealed class ConsumerEdits(EditDraft draft)
+internal sealed class ConsumerEdits(DirectoryEdit edit, EditDraft draft)
 {
     private const string ClientPrefix = "client/";
 
@@ -103,8 +103,16 @@ internal sealed class ConsumerEdits(EditDraft draft)
         bool hasGroup = !isClient && (draft.FindGroup(plain) is not null || draft.Cluster.Rules.HasConsumer(group));
         bool hasClient = !isGroup && (draft.FindClient(plain) is not null || draft.Cluster.Rules.HasConsumer(client));
         Refuse(hasGroup && hasClient ? $"'{name}' is both a group and a client. Write group/{name} or client/{name}." : null);
-        Refuse(hasGroup || hasClient ? null
-            : $"There is no group or client '{name}'. `bft group add` adds a group, and `bft client list` shows the clients.");
-        return hasGroup ? group : client;
+        if (hasGroup || hasClient)
+        {
+            return hasGroup ? group : client;
+        }
+
+        // D6: another organisation's changes may be unread so far.
+        bool mayExist = edit.UnknownNames is not null && DirectoryNames.OrganisationOf(client) != draft.Organisation.Name;
+        Refuse(mayExist ? null : $"There is no group or client '{name}'. `bft group add` adds a group, and `bft client list` shows the clients.");
+        Refuse(isGroup || isClient ? null : $"'{name}' may be a group or a client of another organisation. Write group/{name} or client/{name}.");
+        edit.UnknownNames!.Add(isGroup ? group : client);
+        return isGroup ? group : client;
     }
 }

@@ -27,7 +27,7 @@ public sealed class DirectoryEdit
         Clients = new ClientEdits(this, Draft);
         Topics = new TopicEdits(this, Draft);
         Groups = new GroupEdits(this, Draft);
-        Consumers = new ConsumerEdits(Draft);
+        Consumers = new ConsumerEdits(this, Draft);
         Orders = new OrderEdits(this, Draft);
         Files = new FileEdits(this, Draft);
         Records = new EditRecords(this, Draft);

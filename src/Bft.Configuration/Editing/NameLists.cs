@@ -19,7 +19,9 @@ internal sealed class NameLists(DirectoryEdit edit, EditDraft draft)
         _ => entry,
     };
 
-    public static DirectoryException NoSuchName(string name) => new($"There is no client '{name}'. `bft client list` shows the names.");
+    public static DirectoryException NoSuchName(string name) => new(TopicConsumers.IsGroup(name)
+        ? $"There is no group '{name}'. `bft group list` shows the names."
+        : $"There is no client '{name}'. `bft client list` shows the names.");
 
     public DirectoryEntry Resolved(DirectoryEntry entry)
     {

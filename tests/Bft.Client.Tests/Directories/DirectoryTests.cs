@@ -288,6 +288,19 @@ public sealed class DirectoryTests : DirectoryCluster
     }
 
     [Fact]
+    public async Task D6_an_admin_that_has_passed_over_another_organisation_can_keep_a_topic_for_its_group()
+    {
+        await OpenAsync("acme/jobs");
+        await Globex.Directory.ChangeAsync(edit => edit.SetGroup(new DirectoryGroup("mill", ["*@globex"])), Token);
+        Acme.Committees.Directory!.OthersWaitMax = TimeSpan.Zero;
+
+        await ChangeAsync(edit => edit.KeepUntilDone("acme/jobs", ["group/mill@globex"]));
+
+        Assert.Equal(["group/mill@globex"], Acme.Cluster.PolicyFor(new Topic("acme/jobs"))!.UntilDone);
+        await Assert.ThrowsAsync<DirectoryException>(() => ChangeAsync(edit => edit.KeepUntilDone("acme/jobs", ["group/mall@globex"])));
+    }
+
+    [Fact]
     public async Task D3_a_new_entry_may_copy_the_name_of_a_client_that_another_organisation_has_removed()
     {
         using Crypto.Ed25519Signer key = new(new byte[32]);
