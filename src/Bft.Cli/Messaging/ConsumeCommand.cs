@@ -65,7 +65,7 @@ internal static class ConsumeCommand
     private static readonly Option<int?> MaxAckPending = new("--max-ack-pending")
     {
         HelpName = "N",
-        Description = "Hold at most this many unfinished jobs. After a crash, as many may come again as redeliveries. Default: 256.",
+        Description = "Hold at most this many unfinished jobs. After a crash, as many may come again as redeliveries. Default: 1024.",
     };
 
     private static readonly Option<string?> DeadLetters = new("--dead-letters")

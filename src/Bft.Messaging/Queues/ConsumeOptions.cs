@@ -46,8 +46,8 @@ public sealed record ConsumeOptions
     public bool AllowGaps { get; init; }
 
     /// <summary>The most jobs that this consumer runs or has claimed. After a crash, as many may be marked as redeliveries.</summary>
-    /// <value>From 1 to 16,384. The default is 256.</value>
-    public int MaxAckPending { get; init; } = 256;
+    /// <value>From 1 to 16,384. The default is 1,024. It claims only as many in advance as it finishes in about 50 ms.</value>
+    public int MaxAckPending { get; init; } = 1024;
 
     /// <summary>A job that fails in this delivery or a later one becomes a dead letter.</summary>
     /// <value>At least 1. The default is 5.</value>
