@@ -75,6 +75,7 @@ internal sealed class HttpApi(
         PublishRefusedException => (403, $"{error.Message} It may still be delivered later, so repeat it with the same Idempotency-Key."),
         PolicyException or SubscriptionRefusedException => (403, error.Message),
         SharedChunkException => (409, "The receipt would also reveal other messages. Add the parameter neighbours to get it anyway."),
+        CursorGapException => (410, error.Message),
         TooManyTopicsException => (429, error.Message),
         ReplyTimeoutException => (504, error.Message),
         OperationCanceledException => (504, "No quorum certified the message in time. It may still be delivered, so repeat it with the same Idempotency-Key."),
