@@ -195,6 +195,38 @@ public sealed class JobFilterTests : GroupTest
         Assert.Equal(["image/gif", "image/png"], await WorkAsync("jobs", 2, job => job.AckAsync(Limit), mistyped with { Subjects = ["image/#", "icon"] }));
     }
 
+    [Theory]
+    [InlineData("mill")]
+    [InlineData(null)]
+    public async Task A_pattern_that_has_matched_must_stay_and_matches_under_different_leaders_settle_the_patterns(string? group)
+    {
+        ConsumeOptions both = Mill with { Group = group, Subjects = ["a", "b"] };
+        await PublishAsync(Carol, "jobs", Text("a1") with { Subject = "a" });
+        Assert.Equal(["a1"], await WorkAsync("jobs", 1, job => job.AckAsync(Limit), both));
+        await PublishAsync(Carol, "jobs", Text("b1") with { Subject = "b" });
+        await Assert.ThrowsAsync<MessagingStateException>(() => WorkAsync("jobs", 1, job => job.AckAsync(Limit), both with { Subjects = ["b"] }));
+
+        Assert.Equal(["b1"], await WorkAsync("jobs", 1, job => job.AckAsync(Limit), both));
+
+        await Assert.ThrowsAsync<MessagingStateException>(() => WorkAsync("jobs", 1, job => job.AckAsync(Limit), both with { Subjects = ["a", "b", "c"] }));
+    }
+
+    [Fact]
+    public async Task A_worker_that_has_met_no_job_does_not_fix_the_subjects()
+    {
+        await using (Consumer idle = await Alice.OpenConsumerAsync("jobs", Mill))
+        {
+            while ((await Admin.GetStatusAsync("jobs", Limit)).Topics[0].Members.Count == 0)
+            {
+                await Task.Delay(50, Limit);
+            }
+        }
+
+        await PublishAsync(Carol, "jobs", Text("icon") with { Subject = "icon" });
+
+        Assert.Equal(["icon"], await WorkAsync("jobs", 1, job => job.AckAsync(Limit), Mill with { Subjects = ["icon"] }));
+    }
+
     [Fact]
     public async Task A_reset_lets_a_group_take_other_subjects()
     {

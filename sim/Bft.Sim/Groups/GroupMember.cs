@@ -225,7 +225,7 @@ internal sealed class GroupMember : ITunnelOutputs
             _leading = (leader, records, new JobFeed(_run, leader.Intake, Life.Topic));
             if (_run.Plan.NamesSubjects)
             {
-                leader.Intake.Subjects.OnSettled(SubjectClaim.Of(GroupPlan.Subjects));
+                leader.Intake.Subjects.OnClaim(SubjectClaim.Of(GroupPlan.Subjects));
             }
         }
 
@@ -297,7 +297,7 @@ internal sealed class GroupMember : ITunnelOutputs
             _run.Operator.OnLostProgress(Life.Topic);
             StopAt(_run.NowMs);
         }
-        else if (_member.Leader is { Intake.Gap: not null })
+        else if (_member.Leader is { IsAtGap: true })
         {
             _run.Operator.OnGap();
             StopAt(_run.NowMs);

@@ -47,16 +47,15 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
     {
         for (List<GroupJob> jobs = topic.Streams[s]; _next[s] < jobs.Count && jobs[_next[s]].PublishedAtMs <= upToMs; _next[s]++)
         {
+            if (intake.Gap is not null)
+            {
+                return;
+            }
+
             GroupJob job = jobs[_next[s]];
             if (job.IsDeleted)
             {
-                JobRange deleted = topic.DeletedFrom(job);
-                if (intake.MustWaitAt(deleted))
-                {
-                    return;
-                }
-
-                intake.OnDeleted(deleted);
+                intake.OnDeleted(topic.DeletedFrom(job));
             }
             else if (!intake.TryPass(job.Range, job.Subject))
             {
@@ -85,7 +84,7 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
 
     private void Fetch()
     {
-        if (_fetch.DueMs > run.NowMs)
+        if (_fetch.DueMs > run.NowMs || intake.Gap is not null)
         {
             return;
         }

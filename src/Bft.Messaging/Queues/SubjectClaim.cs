@@ -12,17 +12,39 @@ internal static class SubjectClaim
     /// <summary>The claim of an admin, or of a member that has taken no job. It fits all members.</summary>
     public const string Any = "any";
 
-    /// <summary>Stands before the claim of a member whose subjects are not settled. See <see cref="JobSubjects"/>.</summary>
-    public const string Unsettled = "?";
-
     /// <summary>Stands for records with different settled claims. It fits no member.</summary>
     public const string Mixed = "mixed";
 
+    /// <summary>The length of the longest claim.</summary>
+    public const int LengthMax = 1 + (SubjectFilter.PatternsMax * PatternDigits);
+
+    /// <summary>Begins the claim of a member whose patterns are not settled. See <see cref="JobSubjects"/>.</summary>
+    private const string Unsettled = "?";
+
+    private const int PatternDigits = 8;
     private const string Name = "subjects";
 
     /// <summary>Returns an empty text for a consumer that takes all jobs.</summary>
     public static string Of(IReadOnlyList<string>? subjects) => subjects is null ? ""
         : Sha256.Hash(Encoding.UTF8.GetBytes(string.Join('\0', new SubjectFilter(subjects).SortedPatterns))).ToString()[..32];
+
+    /// <summary>Returns the short name of one pattern.</summary>
+    public static string NameOf(string pattern) => Sha256.Hash(Encoding.UTF8.GetBytes(pattern)).ToString()[..PatternDigits];
+
+    /// <summary>Returns the claim of patterns that are not settled. It names those of them that have matched a job.</summary>
+    public static string OfMatched(IEnumerable<string> names) => Unsettled + string.Concat(names.Order(StringComparer.Ordinal));
+
+    /// <summary>Returns the names in a claim of <see cref="OfMatched"/>.</summary>
+    public static IEnumerable<string> MatchedIn(string claim) => claim[Unsettled.Length..].Chunk(PatternDigits).Select(name => new string(name));
+
+    /// <summary>Returns what two records of one generation claim together. A leader names all matches that it has read of.</summary>
+    public static string Merge(string one, string other) => (IsSettled(one), IsSettled(other)) switch
+    {
+        (true, true) => one == other ? one : Mixed,
+        (true, false) => one,
+        (false, true) => other,
+        _ => one.Length >= other.Length ? one : other,
+    };
 
     public static bool IsSettled(string claim) => claim != Any && !claim.StartsWith(Unsettled, StringComparison.Ordinal);
 

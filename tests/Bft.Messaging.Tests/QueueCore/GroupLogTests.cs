@@ -33,6 +33,22 @@ public sealed class GroupLogTests
     }
 
     [Fact]
+    public void A_snapshot_keeps_the_subjects_of_every_topic_and_a_reset_after_a_purge_ends_them()
+    {
+        string images = SubjectClaim.Of(["image/#"]);
+        ProgressRecord finished = new(new MemberState(), [new ProgressSection(Second, 0, [Job.Range(endsBatch: true)], [])]);
+        _log.OnMessage(new GroupMessage(Other, 0, Second, RecordCodec.Encode(finished, int.MaxValue)[0], Bytes: 100, images));
+        GroupLog newcomer = new();
+
+        Read(newcomer, Writer, 0, _log.Snapshot(new MemberState(), header: (First, "")));
+        Assert.Equal(images, newcomer.ClaimIn(Second));
+
+        newcomer.Reset(Second, nowMs: 1000, hasJobs: false);
+        Read(_log, Writer, 1, newcomer.Snapshot(new MemberState()));
+        Assert.Null(_log.ClaimIn(Second));
+    }
+
+    [Fact]
     public void U2_a_snapshot_covers_all_that_the_one_before_it_did()
     {
         Read(_log, Writer, 0, Snapshot(covered: 5));

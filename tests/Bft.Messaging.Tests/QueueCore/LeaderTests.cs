@@ -178,24 +178,31 @@ public sealed class LeaderTests
     }
 
     [Fact]
-    public void R12_a_gap_waits_until_a_worker_has_finished_the_jobs_before_it()
+    public void R12_a_gap_stops_the_leader_only_when_the_jobs_before_it_have_ended()
     {
         MemoryGroup group = new();
         MemoryGroup.Host host = group.Elect();
-        JobRange deleted = JobIn(stream: 1, batch: 1).Id.Range(endsBatch: true);
-        Read(host, JobIn(stream: 1, batch: 0));
+        JobFacts[] row = [.. Enumerable.Range(0, 3).Select(batch => JobIn(stream: 1, (ulong)batch) with { Key = 7 })];
+        Read(host, row[0], row[1]);
+        host.Leader.Intake.OnDeleted(row[2].Id.Range(endsBatch: true));
         group.Run(host, 60_000);
-        Assert.True(host.Leader.Intake.MustWaitAt(deleted));
+        Worker[] workers = [group.Hire(handlers: 1), group.Hire(handlers: 1)];
 
-        Worker worker = group.Hire();
-        group.Run(host, 0, worker);
-        JobDelivery running = worker.TryTake()!;
-        group.Run(host, 5000, worker);
-        Assert.True(host.Leader.Intake.MustWaitAt(deleted));
+        foreach (JobFacts job in row[..2])
+        {
+            Assert.False(host.Leader.IsAtGap);
+            group.Run(host, 0, workers);
+            Worker worker = workers.Single(one => one.HasWaitingJobs);
+            JobDelivery running = worker.TryTake()!;
+            worker.Demand = 0;
+            group.Run(host, 5000, workers);
+            Assert.Equal((job.Id, false), (running.Id, host.Leader.IsAtGap));
+            worker.Ack(running);
+            worker.Demand = 1;
+            group.Run(host, 0, workers);
+        }
 
-        worker.Ack(running);
-        group.Run(host, 100, worker);
-        Assert.False(host.Leader.Intake.MustWaitAt(deleted));
+        Assert.True(host.Leader.IsAtGap);
     }
 
     [Theory]

@@ -6,6 +6,8 @@ namespace Bft.Messaging;
 /// <summary>R12: stops a consumer whose open jobs are gone, as a cursor is stopped. If it allows gaps, they are only reported.</summary>
 internal sealed class GapGuard(MessageBus bus, TopicStreams streams, ConsumeOptions options, SharedLeader shared)
 {
+    private SlotsSkipped? _first; // what made the leader's gap, if that was found here; under the member's lock
+
     /// <param name="gap">The batches that are gone.</param>
     /// <param name="delete">Calls <see cref="JobIntake.OnDeleted"/> for their jobs, and returns whether one was open.</param>
     /// <param name="job">The job, if it is only one.</param>
@@ -13,10 +15,11 @@ internal sealed class GapGuard(MessageBus bus, TopicStreams streams, ConsumeOpti
     {
         bool wasOpen = shared.Change(leader =>
         {
+            bool hadGap = leader.Intake.Gap is not null;
             bool isOpen = delete(leader.Intake);
-            if (leader.Intake.Gap is not null)
+            if (!hadGap)
             {
-                shared.Fail(StopAt(gap, streams.Topic, options));
+                _first = leader.Intake.Gap is null ? null : gap;
             }
 
             return isOpen;
@@ -36,19 +39,25 @@ internal sealed class GapGuard(MessageBus bus, TopicStreams streams, ConsumeOpti
         }
     }
 
-    /// <summary>A deleted job becomes a gap later if a worker held it, and then gives it up.</summary>
-    /// <exception cref="CursorGapException">That has happened.</exception>
+    /// <exception cref="CursorGapException">The leader has come to its gap.</exception>
     public void Check()
     {
-        if (shared.Use(leader => leader.Intake.Gap) is { } gap)
+        if (shared.Use(leader => leader.IsAtGap ? _first ?? GivenUp(leader) : null) is { } gap)
         {
-            JobId first = new(gap.Stream, gap.From);
-            MessagePosition job = shared.Use(leader => leader.Log.ProgressOf(GroupTopic.SubjectOf(streams.Topic)).MarkOf(first)?.Origin?.Job)
-                ?? streams.PositionOf(first).GetValueOrDefault();
-            throw StopAt(new SlotsSkipped(job.Stream, job.Sequence, job.Sequence.Following), streams.Topic, options);
+            throw StopAt(gap, streams.Topic, options);
         }
     }
 
     public static CursorGapException StopAt(SlotsSkipped gap, Topic topic, ConsumeOptions options) =>
         new(topic, options.Group is null ? "consumer" : "group", options.Group ?? options.Name, gap);
+
+    /// <summary>A deleted job becomes a gap later if a worker held it, and then gives it up.</summary>
+    private SlotsSkipped GivenUp(Leader leader)
+    {
+        JobRange gap = leader.Intake.Gap!.Value;
+        JobId first = new(gap.Stream, gap.From);
+        MessagePosition job = leader.Log.ProgressOf(GroupTopic.SubjectOf(streams.Topic)).MarkOf(first)?.Origin?.Job
+            ?? streams.PositionOf(first).GetValueOrDefault();
+        return new SlotsSkipped(job.Stream, job.Sequence, job.Sequence.Following);
+    }
 }

@@ -117,10 +117,6 @@ internal sealed class JobReader(
                 : await FeedCopiesAsync(RangeOf(gap, PositionIn(gap.Stream)), parked, reading, cancellationToken).ConfigureAwait(false));
         }
 
-        shared.Wake();
-        await shared.UntilAsync(leader => !uncopied.Exists(ranges => ranges.Exists(leader.Intake.MustWaitAt)), cancellationToken)
-            .ConfigureAwait(false);
-
         // An earlier leader may have finished these jobs, and its record of that may still be on its way.
         await store.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         foreach ((SlotsSkipped gap, List<JobRange> ranges) in taken.Zip(uncopied))
@@ -128,6 +124,8 @@ internal sealed class JobReader(
             guard.OnGone(gap, intake =>
                 intake.Reading == reading && ranges.FindAll(range => range.From < range.To && intake.OnDeleted(range)).Count > 0);
         }
+
+        await shared.UntilAsync(leader => leader.Intake.Gap is null, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Feeds the parked jobs of a gap in their order, and returns the ranges between them.</summary>

@@ -99,9 +99,10 @@ internal sealed class LeaderRun
             _checkAtMs = _shared.NowMs + CheckEveryMs;
             _shared.OnAdvanced();
             _purges.Check();
-            _gaps.Check();
             _watch.Check();
         }
+
+        _gaps.Check();
     }
 
     private async Task RunAsync(Task earlier)

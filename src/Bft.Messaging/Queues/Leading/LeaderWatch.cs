@@ -54,7 +54,7 @@ internal sealed class LeaderWatch(MessageBus bus, Topic jobs, ConsumeOptions opt
             _cluster = bus.Client.Cluster;
             if (records.NamedClaim is { } named)
             {
-                shared.Change(leader => leader.Intake.Subjects.OnSettled(named));
+                shared.Change(leader => leader.Intake.Subjects.OnClaim(named));
             }
         }
 

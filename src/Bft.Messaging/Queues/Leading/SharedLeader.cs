@@ -7,8 +7,6 @@ internal sealed class SharedLeader(SharedMember member, Leader leader)
 
     public long NowMs => member.NowMs;
 
-    public void Fail(Exception error) => member.Fail(error);
-
     /// <summary>Uses the leader, and wakes nobody.</summary>
     public T Use<T>(Func<Leader, T> use)
     {

@@ -51,7 +51,7 @@ internal sealed class GroupLog
     /// <summary>Tells whether nothing that the group has recorded about a topic can be missing.</summary>
     public bool IsWhole(string subject) => CoversGaps(_topics.GetValueOrDefault(subject)?.Covered);
 
-    /// <summary>Returns the settled <see cref="SubjectClaim"/> of the records about a topic since its last reset, or null.</summary>
+    /// <summary>Returns the <see cref="SubjectClaim"/> of the records about a topic since its last reset, or null.</summary>
     public string? ClaimIn(string subject) =>
         _topics.GetValueOrDefault(subject) is { } topic && topic.ClaimGeneration == topic.Progress.Generation ? topic.Claim : null;
 
@@ -61,7 +61,8 @@ internal sealed class GroupLog
     /// <summary>Forgets the progress in a topic, and declares it whole. The next snapshot tells the others.</summary>
     /// <remarks>
     /// The time outranks an earlier reset whose record retention has deleted. A topic without jobs keeps its generation,
-    /// because a member may begin there without having read this reset, and its progress must still count.
+    /// because a member may begin there without having read this reset, and its progress must still count. After a purge, though, only a new
+    /// generation ends the claim.
     /// </remarks>
     /// <param name="subject">Names the topic.</param>
     /// <param name="nowMs">The wall clock.</param>
@@ -72,11 +73,13 @@ internal sealed class GroupLog
         TopicProgress progress = ProgressOf(subject);
 
         // The jobs of other subjects are finished like handled ones, and the next workers may take those subjects.
-        JobRange[] unhandled = [.. ClaimIn(subject) is null or "" ? finished.SelectMany(progress.UnhandledIn) : finished];
+        string? claim = ClaimIn(subject);
+        bool hasPassedOver = claim is not (null or "") && SubjectClaim.IsSettled(claim);
+        JobRange[] unhandled = [.. hasPassedOver ? finished : finished.SelectMany(progress.UnhandledIn)];
 #if PLANTED
         unhandled = Crypto.Planted.Is("group-reset-counts-as-handled") ? [] : unhandled;
 #endif
-        progress.Reset(hasJobs ? Math.Max(progress.Generation + 1, nowMs) : progress.Generation);
+        progress.Reset(hasJobs || claim is not null ? Math.Max(progress.Generation + 1, nowMs) : progress.Generation);
         progress.Merge(new ProgressSection(subject, progress.Generation, finished, []) { Unhandled = unhandled });
         EntryOf(subject).Version1 = null;
         Vouch(subject);
@@ -139,7 +142,9 @@ internal sealed class GroupLog
     }
 
     /// <summary>Returns a snapshot of every topic whose progress is whole. Encode it before the next change.</summary>
-    public ProgressRecord Snapshot(MemberState member)
+    /// <param name="member">The writer.</param>
+    /// <param name="header">The topic and the claim that its messages will name anyway.</param>
+    public ProgressRecord Snapshot(MemberState member, (string Subject, string Claim) header = default)
     {
         Dictionary<StreamKey, ulong> covers = new(_heard);
         Raise(covers, _floors);
@@ -148,7 +153,11 @@ internal sealed class GroupLog
         Raise(covers, _covered);
         bool hasAllTopics = HasAllTopics;
         IEnumerable<ProgressSection> sections = _topics.Keys.Where(subject => hasAllTopics || IsWhole(subject))
-            .Select(subject => ProgressOf(subject).ToSection(subject) with { Version1 = UnmigratedIn(subject) });
+            .Select(subject => ProgressOf(subject).ToSection(subject) with
+            {
+                Version1 = UnmigratedIn(subject),
+                Claim = ClaimIn(subject) is { } claim && (subject, claim) != header ? claim : SubjectClaim.Any,
+            });
         return new ProgressRecord(member, [.. sections], new SnapshotScope(covers, hasAllTopics));
     }
 
@@ -213,7 +222,10 @@ internal sealed class GroupLog
         foreach (ProgressSection section in record.Sections)
         {
             ProgressOf(section.Subject).Merge(section);
-            if (section.Subject == message.Subject)
+            EntryOf(section.Subject).OnClaim(section.Claim, section.Generation);
+
+            // A member that has taken and passed over nothing binds nobody.
+            if (section.Subject == message.Subject && (section.Finished.Any() || section.Marks.Any()))
             {
                 EntryOf(section.Subject).OnClaim(message.Claim, section.Generation);
             }
@@ -254,9 +266,9 @@ internal sealed class GroupLog
 
         public void OnClaim(string claim, long generation)
         {
-            if (SubjectClaim.IsSettled(claim) && generation >= ClaimGeneration)
+            if (claim != SubjectClaim.Any && claim.Length <= SubjectClaim.LengthMax && generation >= ClaimGeneration)
             {
-                Claim = generation > ClaimGeneration || claim == Claim ? claim : SubjectClaim.Mixed;
+                Claim = generation > ClaimGeneration ? claim : SubjectClaim.Merge(Claim!, claim);
                 ClaimGeneration = generation;
             }
         }

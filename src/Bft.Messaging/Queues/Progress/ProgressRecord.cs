@@ -11,6 +11,9 @@ internal sealed record ProgressSection(
 {
     /// <summary>The finished ranges that no handler has completed, in order within each stream.</summary>
     public IEnumerable<JobRange> Unhandled { get; init; } = [];
+
+    /// <summary>In a snapshot, the topic's <see cref="SubjectClaim"/>, unless the messages' header has it.</summary>
+    public string Claim { get; init; } = SubjectClaim.Any;
 }
 
 /// <summary>What a writer says about itself in each record.</summary>

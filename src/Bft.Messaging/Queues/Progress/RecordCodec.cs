@@ -20,7 +20,7 @@ internal static class RecordCodec
     private const int PartHeadBytes = 1 + 1 + sizeof(int);
     private const int CompressedFrom = 1024;
     private const byte LastPart = 1, Compressed = 2;
-    private const byte Leaving = 1, WantsSnapshot = 4, Snapshot = 8, AllTopics = 16;
+    private const byte Leaving = 1, WantsSnapshot = 4, Snapshot = 8, AllTopics = 16, Claims = 32;
 
     /// <summary>Returns the payloads of the record's messages, none of which is longer than the limit.</summary>
     public static IReadOnlyList<byte[]> Encode(ProgressRecord record, int payloadBytesMax)
@@ -87,8 +87,9 @@ internal static class RecordCodec
     private static void Write(BinaryWriter writer, ProgressRecord record)
     {
         MemberState member = record.Member;
+        bool hasClaims = record.Sections.Any(section => section.Claim != SubjectClaim.Any);
         writer.Write((byte)((member.IsLeaving ? Leaving : 0) | (member.WantsSnapshot ? WantsSnapshot : 0)
-            | (record.Snapshot is null ? 0 : Snapshot) | (record.Snapshot?.HasAllTopics == true ? AllTopics : 0)));
+            | (record.Snapshot is null ? 0 : Snapshot) | (record.Snapshot?.HasAllTopics == true ? AllTopics : 0) | (hasClaims ? Claims : 0)));
         writer.Write(member.Run);
         writer.Write(member.IsLeading ? ulong.MaxValue : 0);
         foreach (long number in (long[])[member.Number, member.TimeMs, 0, 0, 0])
@@ -108,6 +109,11 @@ internal static class RecordCodec
         foreach (ProgressSection section in sections)
         {
             SectionCodec.Write(writer, section);
+        }
+
+        foreach (ProgressSection section in hasClaims ? record.Sections : [])
+        {
+            writer.Write(section.Claim);
         }
     }
 
@@ -138,7 +144,7 @@ internal static class RecordCodec
 
     private static ProgressRecord Read(BinaryReader reader, byte[] bytes)
     {
-        int flags = RecordFields.Bounded(reader.ReadByte(), (2 * AllTopics) - 1);
+        int flags = RecordFields.Bounded(reader.ReadByte(), (2 * Claims) - 1);
         MemberState member = new()
         {
             IsLeaving = (flags & Leaving) != 0,
@@ -160,6 +166,11 @@ internal static class RecordCodec
         }
 
         List<ProgressSection> sections = Join(List(reader, 2 * GroupLog.TopicsMax, () => SectionCodec.Read(reader, bytes)));
+        for (int i = 0; (flags & Claims) != 0 && i < sections.Count; i++)
+        {
+            sections[i] = sections[i] with { Claim = reader.ReadString() };
+        }
+
         return new ProgressRecord(member, sections, (flags & Snapshot) == 0 ? null : new SnapshotScope(covers, (flags & AllTopics) != 0));
     }
 

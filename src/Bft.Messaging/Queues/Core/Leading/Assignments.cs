@@ -177,8 +177,8 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
         }
     }
 
-    /// <param name="gap">Open jobs that are gone. Without their content, they cannot become dead letters.</param>
-    public void Advance(JobRange? gap)
+    /// <param name="hasGap">Whether nothing more is fetched. Without its content, a job cannot become a dead letter.</param>
+    public void Advance(bool hasGap)
     {
         // A late record of an earlier term must not take a job from the worker that has it.
         foreach (JobId id in _overruled.Count == 0 ? [] : _overruled.Where(_current.ContainsKey).ToArray())
@@ -188,12 +188,9 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
 
         _overruled.Clear();
         _dying.RemoveAll(TryPassToHost);
-        foreach (Assignment dying in _dying)
+        foreach (Assignment dying in hasGap ? _dying : [])
         {
-            if (gap is { } gone && gone.Contains(dying.Ticket.Job))
-            {
-                End(dying, mark => mark.Counted(dueMs: 0));
-            }
+            End(dying, mark => mark.Counted(dueMs: 0));
         }
     }
 

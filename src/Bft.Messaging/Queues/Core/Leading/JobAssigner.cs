@@ -13,6 +13,9 @@ internal sealed class JobAssigner(
     /// <summary>The duplicates that were dropped, with their content if it was kept. The host takes them.</summary>
     public Queue<(JobId Id, object? Content)> Duplicates { get; } = new(); // bound: the open jobs
 
+    /// <summary>Whether the job whose turn it is can leave without a fetch.</summary>
+    public bool HasFetchedJob => First(passesSuspects: false, passesKeys: intake.HasUnknownKeys)?.Content is not null;
+
     public void Assign()
     {
         List<(OpenJob Job, Assignment Assignment)> keyed = [];
@@ -74,7 +77,8 @@ internal sealed class JobAssigner(
         {
             if (!jobs.Copies.IsDuplicate(next.Id))
             {
-                return next;
+                // R12: nothing is fetched after a gap.
+                return intake.Gap is null || next.Content is not null ? next : null;
             }
 
             Duplicates.Enqueue((next.Id, next.Content));

@@ -43,16 +43,19 @@ internal sealed class JobIntake(
 
     public JobSubjects Subjects { get; } = new(settings.Subjects, changes);
 
-    /// <summary>R12: the first open jobs that were found to be gone, unless gaps are allowed. The host must then stop.</summary>
+    /// <summary>R12: the first open jobs that were found to be gone, unless gaps are allowed. The host then reads no further.</summary>
     public JobRange? Gap { get; private set; }
 
     /// <summary>Whether the host should pass on the next message.</summary>
-    public bool HasRoom => NeedsMore || AwaitsHeldJobs;
+    public bool HasRoom => Gap is null && (NeedsMore || AwaitsHeldJobs);
+
+    /// <summary>Whether the reading must begin again, for a new worker's window of duplicates or because the gap was accepted.</summary>
+    public bool IsOutdated => Reading > 0 && (workers.DuplicateWindow > DuplicateWindow || (Gap is { } gap && !HasOpenJobs(gap)));
 
     /// <summary>A new leader must first read the jobs that workers hold, because it does not know their keys before.</summary>
     public bool AwaitsHeldJobs => _awaited.Count > 0;
 
-    /// <summary>Whether a worker holds a job that was deleted before this leader could read its key.</summary>
+    /// <summary>Whether a job that a worker has begun was deleted before this leader could read its key.</summary>
     public bool HasUnknownKeys => _deletedAtWorkers.Count > 0 && _deletedAtWorkers.Keys.Any(id => jobs.Find(id) is null);
 
     /// <summary>One of the senders that have used up their shares, or null.</summary>
@@ -75,8 +78,11 @@ internal sealed class JobIntake(
 
         foreach ((JobId id, JobRange range) in _deletedAtWorkers.Where(job => !IsAtWorker(job.Key)).ToArray())
         {
-            _deletedAtWorkers.Remove(id);
             OnDeleted(range);
+            if (!HasOpenJobs(range))
+            {
+                _deletedAtWorkers.Remove(id);
+            }
         }
     }
 
@@ -162,11 +168,6 @@ internal sealed class JobIntake(
         changes.FinishUnhandled(id.Range(endsBatch: false));
     }
 
-    /// <summary>R12: tells whether the reading must wait before it passes on deleted jobs, so that the jobs before them can run.</summary>
-    /// <remarks>A gap takes its turn like a job. It stops the leader when a worker that holds nothing would get it.</remarks>
-    public bool MustWaitAt(JobRange deleted) => !settings.AllowsGaps && !AwaitsHeldJobs && HasOpenJobs(deleted)
-        && (jobs.Ready.Count > 0 || !workers.HasIdle);
-
     /// <summary>These jobs are deleted, lost or withheld. Returns true if one of them may not have been finished.</summary>
     /// <remarks>A job that a worker holds is left to that worker until it gives the job up, so the job keeps its key.</remarks>
     public bool OnDeleted(JobRange range)
@@ -174,7 +175,7 @@ internal sealed class JobIntake(
         JobId first = new(range.Stream, range.From);
         _awaited.Remove(first);
         _retried.Remove(first);
-        if (!(progress.SkipFinished(first) < range.To) || progress.IsPurged(range.Stream))
+        if (!HasOpenJobs(range))
         {
             return false;
         }
@@ -227,6 +228,7 @@ internal sealed class JobIntake(
     public void Begin()
     {
         Fetching++;
+        Gap = null;
         DuplicateWindow = workers.DuplicateWindow;
         Parts.Clear();
         Subjects.Clear();
@@ -320,7 +322,7 @@ internal sealed class JobIntake(
 #endif
         assignments.IsAtWorker(id);
 
-    private bool HasOpenJobs(JobRange range) => range.From < range.To && progress.OpenIn(range).Any();
+    private bool HasOpenJobs(JobRange range) => range.From < range.To && !progress.IsPurged(range.Stream) && progress.OpenIn(range).Any();
 
     private void PassOver(JobRange range)
     {

@@ -4,10 +4,9 @@ namespace Bft.Messaging;
 
 /// <summary>Decides which jobs a member takes, and when the jobs with other subjects count as finished.</summary>
 /// <remarks>
-/// A pattern may be mistyped, so the other jobs stay open until the patterns are <em>settled</em>. They are settled once
-/// each has matched a job, the topic's owner has named them, or the group's records show them as settled. Until then the
-/// progress has only jobs that were taken, so a worker with corrected patterns can continue it. Settled patterns refuse
-/// all others until a reset.
+/// A pattern may be mistyped, so the other jobs stay open until the patterns are <em>settled</em>. They are settled once each has matched a
+/// job under any leader, or the topic's owner has named them. Until then the progress has only jobs that were taken, so other patterns can
+/// continue it if they keep those that have matched. Settled patterns refuse all others until a reset.
 /// </remarks>
 internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChanges changes)
 {
@@ -19,29 +18,40 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
     private readonly List<SubjectFilter> _unmatched = [.. (patterns ?? []).Select(pattern => new SubjectFilter(pattern))];
     private readonly List<JobRange> _gaps = []; // the jobs that were passed over and are still open; bound: GapsMax
     private readonly Dictionary<StreamKey, int> _lastGaps = []; // bound: the same
-    private bool _hasMatched;
+    private readonly HashSet<string> _matched = new(StringComparer.Ordinal); // by their names; bound: the patterns
+    private bool _hasOtherClaim;
+    private bool _lacksMatchedPattern;
 
     /// <summary>Whether the group works with other patterns. The member then takes no job, and the host must stop.</summary>
-    public bool AreRefused { get; private set; }
+    public bool AreRefused => _hasOtherClaim || (_lacksMatchedPattern && !AreSettled);
 
     /// <summary>The <see cref="SubjectClaim"/> of the member's next record.</summary>
-    public string Claim => AreSettled ? _claim : _hasMatched ? SubjectClaim.Unsettled + _claim : SubjectClaim.Any;
+    public string Claim => AreSettled ? _claim : _matched.Count > 0 ? SubjectClaim.OfMatched(_matched) : SubjectClaim.Any;
 
     /// <summary>A pattern that has matched no job although others were passed over, or null.</summary>
     public string? Doubtful => _gaps.Count > 0 ? _unmatched[0].Patterns[0] : null;
 
     private bool AreSettled => _unmatched.Count == 0;
 
-    /// <summary>The group's records or the topic's owner have settled on the patterns with this claim.</summary>
-    public void OnSettled(string claim)
+    /// <summary>Takes the claim of the group's records, or of the topic's owner.</summary>
+    public void OnClaim(string claim)
     {
 #if PLANTED
         claim = Crypto.Planted.Is("group-admits-other-subjects") ? _claim : claim;
 #endif
-        AreRefused |= claim != _claim;
-        if (!AreRefused)
+        if (SubjectClaim.IsSettled(claim))
         {
-            Settle();
+            _hasOtherClaim |= claim != _claim;
+            if (!_hasOtherClaim)
+            {
+                Settle();
+            }
+        }
+        else if (!AreSettled)
+        {
+            HashSet<string> names = new(SubjectClaim.MatchedIn(claim), StringComparer.Ordinal);
+            _lacksMatchedPattern |= !names.IsSubsetOf(patterns!.Select(SubjectClaim.NameOf));
+            NoteMatches(pattern => names.Contains(NameOf(pattern)));
         }
     }
 
@@ -53,10 +63,9 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
             return false;
         }
 
-        _hasMatched = true;
-        if (!AreSettled && !AreRefused && RemoveMatching(subject))
+        if (!AreSettled)
         {
-            Settle();
+            OnTaken(subject);
         }
 
         return true;
@@ -85,7 +94,7 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
             _lastGaps[job.Stream] = _gaps.Count;
             _gaps.Add(job);
         }
-        else if (_hasMatched && !AreRefused)
+        else if (_matched.Count > 0 && !AreRefused)
         {
             Settle();
             return false;
@@ -101,11 +110,24 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
         _lastGaps.Clear();
     }
 
-    /// <summary>Returns whether all patterns have matched by now.</summary>
-    private bool RemoveMatching(string subject)
+    private static string NameOf(SubjectFilter pattern) => SubjectClaim.NameOf(pattern.Patterns[0]);
+
+    /// <summary>It is a method of its own, so that settled patterns allocate no closure for a job.</summary>
+    private void OnTaken(string subject) => NoteMatches(pattern => pattern.Matches(subject));
+
+    private void NoteMatches(Predicate<SubjectFilter> hasMatched)
     {
-        _unmatched.RemoveAll(pattern => pattern.Matches(subject));
-        return AreSettled;
+        if (AreRefused)
+        {
+            return;
+        }
+
+        _matched.UnionWith(_unmatched.FindAll(hasMatched).Select(NameOf));
+        _unmatched.RemoveAll(hasMatched);
+        if (AreSettled)
+        {
+            Settle();
+        }
     }
 
     private void Settle()

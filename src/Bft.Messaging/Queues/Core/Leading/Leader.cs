@@ -38,7 +38,6 @@ internal sealed class Leader : IProgressListener
     private readonly OpenJobs _jobs;
     private readonly Assignments _assignments;
     private readonly JobAssigner _assigner;
-    private string _recordedClaim = SubjectClaim.Any;
     private long _recordedAtMs = long.MinValue / 2;
     private long _rosterAtMs = long.MinValue / 2;
     private long _tickAtMs;
@@ -114,6 +113,10 @@ internal sealed class Leader : IProgressListener
     /// <summary>Whether retention has deleted progress that nobody could replace. The host must then stop.</summary>
     public bool HasLostProgress { get; private set; }
 
+    /// <summary>R12: whether it has found a gap, and the jobs before that have had their turn. The host must then stop.</summary>
+    /// <remarks>Retention has usually deleted those jobs too, so one that is interrupted would be lost.</remarks>
+    public bool IsAtGap => Intake.Gap is not null && _progress.Claimed.Count == 0 && !(MayAssign && _assigner.HasFetchedJob);
+
     /// <summary>R12: whether nobody has worked on the topic under this name yet. It counts once the history is passed on.</summary>
     public bool IsFirst => !_hasRecord && _log.IsWhole(_subject);
 
@@ -140,7 +143,7 @@ internal sealed class Leader : IProgressListener
 
     private long PauseEndMs => _recordedAtMs + Math.Min(PauseMaxMs, Workers.Count / WorkersPerPauseMs);
 
-    private bool MayAssign => _isWhole && !_isStopping && Intake is { Subjects.AreRefused: false, Gap: null, AwaitsHeldJobs: false };
+    private bool MayAssign => _isWhole && !_isStopping && Intake is { Subjects.AreRefused: false, AwaitsHeldJobs: false };
 
     private bool NeedsLease =>
         _progress.Claimed.Count > 0 || Workers.AreWaiting || _isStopping || (MayAssign && _jobs.Ready.Count > 0 && Workers.HasHungry);
@@ -172,10 +175,10 @@ internal sealed class Leader : IProgressListener
         }
 
         ReviewWholeness();
-        ReviewDuplicateWindow();
         if (!_isStopping)
         {
-            _assignments.Advance(Intake.Gap);
+            ReviewReading();
+            _assignments.Advance(hasGap: Intake.Gap is not null);
         }
 
         TermPhase before = Term.Phase;
@@ -412,7 +415,7 @@ internal sealed class Leader : IProgressListener
     {
         if (_log.HasHistory && _log.ClaimIn(_subject) is { } claim)
         {
-            Intake.Subjects.OnSettled(claim);
+            Intake.Subjects.OnClaim(claim);
         }
     }
 
@@ -437,14 +440,17 @@ internal sealed class Leader : IProgressListener
         }
     }
 
-    /// <summary>The open jobs may be duplicates by a new worker's window, so they are read again.</summary>
-    private void ReviewDuplicateWindow()
+    private void ReviewReading()
     {
-        if (Intake.Reading > 0 && Workers.DuplicateWindow > Intake.DuplicateWindow && !_isStopping)
+        if (Intake.IsOutdated)
         {
             Workers.ReleaseUnsent();
             _jobs.Clear();
             Intake.Begin();
+        }
+        else if (Intake.Gap is not null)
+        {
+            Workers.ReleaseUnsent(keepsFetched: true);
         }
     }
 
@@ -454,7 +460,7 @@ internal sealed class Leader : IProgressListener
 #if PLANTED
         holdsJobs |= Crypto.Planted.Is("group-idle-heartbeats");
 #endif
-        return _owesRecord || (Term.Phase == TermPhase.Leading && (!_hasShownLeading || _recordedClaim != Intake.Subjects.Claim || IsRosterDue()
+        return _owesRecord || (Term.Phase == TermPhase.Leading && (!_hasShownLeading || IsRosterDue()
             || (holdsJobs && _clock.NowMs - _recordedAtMs >= HeartbeatMs)));
     }
 
@@ -482,7 +488,6 @@ internal sealed class Leader : IProgressListener
         };
         _isStoring = true;
         _recordedAtMs = _clock.NowMs;
-        _recordedClaim = Intake.Subjects.Claim;
         _hasShownLeading = state.IsLeading;
         _owesRecord = false;
         _owesSnapshot &= !isSnapshot;
@@ -502,7 +507,8 @@ internal sealed class Leader : IProgressListener
             changes = changes with { Finished = [] };
         }
 #endif
-        ProgressRecord record = isSnapshot ? _log.Snapshot(state) : new ProgressRecord(state, [changes]);
+        string claim = Intake.Subjects.Claim;
+        ProgressRecord record = isSnapshot ? _log.Snapshot(state, header: (_subject, claim)) : new ProgressRecord(state, [changes]);
         IReadOnlyList<byte[]> parts = RecordCodec.Encode(record, _settings.PayloadBytesMax);
 
         // The roster comes first, so that a snapshot covers it and yet keeps it.
@@ -512,6 +518,6 @@ internal sealed class Leader : IProgressListener
             parts = [Workers.TakeRoster().Encode(_settings.PayloadBytesMax), .. parts];
         }
 
-        return new OutgoingRecord(parts, isSnapshot, _recordedClaim, Term.Header);
+        return new OutgoingRecord(parts, isSnapshot, claim, Term.Header);
     }
 }

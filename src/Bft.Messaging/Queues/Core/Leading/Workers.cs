@@ -43,9 +43,6 @@ internal sealed class Workers(
 
     public bool HasHungry => _hungry.Count > 0;
 
-    /// <summary>Whether a worker that wants jobs holds none.</summary>
-    public bool HasIdle => _hungry.Any(worker => worker.Jobs.Count == 0 && IsHungry(worker));
-
     /// <summary>Whether a worker waits for something that needs the lease.</summary>
     public bool AreWaiting => _owed.Count > 0;
 
@@ -165,10 +162,11 @@ internal sealed class Workers(
         assignments.OnWorkersForgotten();
     }
 
-    /// <summary>Takes back the jobs that no worker has got yet, because the leader stops or reads them again.</summary>
-    public void ReleaseUnsent()
+    /// <summary>Takes back the jobs that no worker has got yet, or only those of them whose content the leader lacks.</summary>
+    public void ReleaseUnsent(bool keepsFetched = false)
     {
-        foreach (Assignment assignment in _owed.SelectMany(worker => worker.Unsent).ToArray())
+        IEnumerable<Assignment> unsent = _owed.SelectMany(worker => worker.Unsent);
+        foreach (Assignment assignment in unsent.Where(one => !keepsFetched || jobs.Find(one.Ticket.Job)?.Content is null).ToArray())
         {
             assignments.Release(assignment);
             NoteHunger(assignment.Worker);
