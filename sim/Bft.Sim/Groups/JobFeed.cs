@@ -84,7 +84,7 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
 
     private void Fetch()
     {
-        if (_fetch.DueMs > run.NowMs || intake.Gap is not null)
+        if (_fetch.DueMs > run.NowMs)
         {
             return;
         }

@@ -35,7 +35,7 @@ internal enum JobOutcome
 /// <param name="Outcome">What became of it.</param>
 internal sealed record JobResult(long Serial, Ticket Ticket, JobOutcome Outcome)
 {
-    /// <summary>How long a failed job waits.</summary>
+    /// <summary>How long a failed or returned job waits.</summary>
     public long DelayMs { get; init; }
 
     /// <summary>The reason in a dead letter.</summary>

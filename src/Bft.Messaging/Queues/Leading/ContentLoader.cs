@@ -92,8 +92,5 @@ internal sealed class ContentLoader(MessageBus bus, TopicStreams streams, IProgr
                 intake => jobsAt(position).ToList().FindAll(job => intake.OnDeleted(job.Range(endsBatch: false))).Count > 0,
                 position);
         }
-
-        // A leader that has found a gap still lacks those jobs.
-        await shared.UntilAsync(leader => leader.Intake.Gap is null, cancellationToken).ConfigureAwait(false);
     }
 }

@@ -91,7 +91,7 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
         {
             // One millisecond is added, because the clock has no fractions and no job may come early.
             long dueMs = result.DelayMs > 0 ? Math.Min(clock.WallMs + result.DelayMs + 1, SectionCodec.TimeMsMax) : 0;
-            End(assignment, mark => result.Outcome == JobOutcome.Failed ? mark.Counted(dueMs) : mark.HeldBy(0));
+            End(assignment, mark => result.Outcome == JobOutcome.Failed ? mark.Counted(dueMs) : mark.HeldBy(0) with { DueMs = dueMs });
         }
 
         worker.Unsettled.Enqueue((result.Serial, changes.LastRecord, IsDeadLetter: false));
@@ -177,8 +177,8 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
         }
     }
 
-    /// <param name="hasGap">Whether nothing more is fetched. Without its content, a job cannot become a dead letter.</param>
-    public void Advance(bool hasGap)
+    /// <param name="isLost">Tells the jobs whose content is gone, so that they cannot become dead letters.</param>
+    public void Advance(Predicate<JobId> isLost)
     {
         // A late record of an earlier term must not take a job from the worker that has it.
         foreach (JobId id in _overruled.Count == 0 ? [] : _overruled.Where(_current.ContainsKey).ToArray())
@@ -188,9 +188,12 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
 
         _overruled.Clear();
         _dying.RemoveAll(TryPassToHost);
-        foreach (Assignment dying in hasGap ? _dying : [])
+        foreach (Assignment dying in _dying)
         {
-            End(dying, mark => mark.Counted(dueMs: 0));
+            if (isLost(dying.Ticket.Job))
+            {
+                End(dying, mark => mark.Counted(dueMs: 0));
+            }
         }
     }
 

@@ -13,8 +13,8 @@ internal sealed class JobAssigner(
     /// <summary>The duplicates that were dropped, with their content if it was kept. The host takes them.</summary>
     public Queue<(JobId Id, object? Content)> Duplicates { get; } = new(); // bound: the open jobs
 
-    /// <summary>Whether the job whose turn it is can leave without a fetch.</summary>
-    public bool HasFetchedJob => First(passesSuspects: false, passesKeys: intake.HasUnknownKeys)?.Content is not null;
+    /// <summary>Whether a job has its turn, and is not lost.</summary>
+    public bool HasNext => First(passesSuspects: false, passesKeys: intake.HasUnknownKeys) is { } next && !intake.IsLost(next.Id);
 
     public void Assign()
     {
@@ -77,8 +77,8 @@ internal sealed class JobAssigner(
         {
             if (!jobs.Copies.IsDuplicate(next.Id))
             {
-                // R12: nothing is fetched after a gap.
-                return intake.Gap is null || next.Content is not null ? next : null;
+                // R12: a lost job holds up all behind it, until the leader stops.
+                return intake.IsLost(next.Id) ? null : next;
             }
 
             Duplicates.Enqueue((next.Id, next.Content));

@@ -26,6 +26,7 @@ internal sealed class JobIntake(
     private readonly HashSet<JobId> _awaited = []; // held jobs that are not read yet; bound: their marks
     private readonly Dictionary<JobId, JobRange> _deletedAtWorkers = []; // deleted jobs that a worker holds; bound: their marks
     private readonly HashSet<JobShare> _paused = []; // bound: the topic's senders
+    private TopicProgress _lost = new(); // has the gaps as its finished ranges; bound: the open jobs and the topic's streams
     private long _pausedAtMs;
     private WantedJob[] _probes = [];
     private long _probedAtMs;
@@ -73,7 +74,7 @@ internal sealed class JobIntake(
         if (nowMs - _probedAtMs >= ProbeEveryMs)
         {
             _probedAtMs = nowMs;
-            _probes = [.. jobs.FailedBeforeOthers().Take(ProbesMax).Select(job => new WantedJob(job.Id, job.Mark.Origin))];
+            _probes = [.. jobs.FailedBeforeOthers().Where(job => !IsLost(job.Id)).Take(ProbesMax).Select(job => new WantedJob(job.Id, job.Mark.Origin))];
         }
 
         foreach ((JobId id, JobRange range) in _deletedAtWorkers.Where(job => !IsAtWorker(job.Key)).ToArray())
@@ -91,6 +92,9 @@ internal sealed class JobIntake(
 
     /// <summary>Tells whether the host may leave out the rest of a stream until <see cref="Reading"/> changes.</summary>
     public bool IsPaused(StreamKey stream) => HasPausedSender && jobs.Shares.Find(stream) is { } share && _paused.Contains(share);
+
+    /// <summary>Tells whether a job is in a gap, and its content was not kept.</summary>
+    public bool IsLost(JobId id) => Gap is not null && _lost.IsFinished(id) && jobs.Find(id)?.Content is null;
 
     /// <summary>Returns true if the message is finished, has another subject or a paused sender, so that the host goes on.</summary>
     /// <param name="message">The next message of a stream.</param>
@@ -229,6 +233,7 @@ internal sealed class JobIntake(
     {
         Fetching++;
         Gap = null;
+        _lost = new TopicProgress();
         DuplicateWindow = workers.DuplicateWindow;
         Parts.Clear();
         Subjects.Clear();
@@ -287,7 +292,7 @@ internal sealed class JobIntake(
     {
         long bytes = 0;
         JobId? next = null;
-        foreach (OpenJob job in jobs.Upcoming().Take(4 * settings.ReadyMax).Where(job => job.Content is null).Distinct())
+        foreach (OpenJob job in jobs.Upcoming().Take(4 * settings.ReadyMax).Where(job => job.Content is null && !IsLost(job.Id)).Distinct())
         {
             yield return job;
             bytes += job.Facts.Bytes + (job.Id == next ? 0 : settings.NeighbourBytes);
@@ -312,9 +317,9 @@ internal sealed class JobIntake(
         }
     }
 
-    /// <summary>Tells whether the reading will not bring the job: it is a dead letter, was passed as a delayed one, or is paused.</summary>
+    /// <summary>Tells whether the reading will not bring the job: it is a dead letter, was passed as a delayed one, or waits.</summary>
     private bool IsOutOfReach(JobId id) =>
-        progress.MarkOf(id)?.Origin is not null || id.At < _read.GetValueOrDefault(id.Stream) || IsPaused(id.Stream);
+        Gap is not null || progress.MarkOf(id)?.Origin is not null || id.At < _read.GetValueOrDefault(id.Stream) || IsPaused(id.Stream);
 
     private bool IsAtWorker(JobId id) =>
 #if PLANTED
@@ -342,6 +347,7 @@ internal sealed class JobIntake(
         else
         {
             Gap ??= progress.OpenIn(range).First();
+            _lost.Finish(range);
         }
     }
 

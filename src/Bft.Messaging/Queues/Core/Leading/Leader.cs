@@ -115,7 +115,7 @@ internal sealed class Leader : IProgressListener
 
     /// <summary>R12: whether it has found a gap, and the jobs before that have had their turn. The host must then stop.</summary>
     /// <remarks>Retention has usually deleted those jobs too, so one that is interrupted would be lost.</remarks>
-    public bool IsAtGap => Intake.Gap is not null && _progress.Claimed.Count == 0 && !(MayAssign && _assigner.HasFetchedJob);
+    public bool IsAtGap => Intake.Gap is not null && _progress.Claimed.Count == 0 && !(MayAssign && _assigner.HasNext);
 
     /// <summary>R12: whether nobody has worked on the topic under this name yet. It counts once the history is passed on.</summary>
     public bool IsFirst => !_hasRecord && _log.IsWhole(_subject);
@@ -178,7 +178,7 @@ internal sealed class Leader : IProgressListener
         if (!_isStopping)
         {
             ReviewReading();
-            _assignments.Advance(hasGap: Intake.Gap is not null);
+            _assignments.Advance(Intake.IsLost);
         }
 
         TermPhase before = Term.Phase;
@@ -450,7 +450,7 @@ internal sealed class Leader : IProgressListener
         }
         else if (Intake.Gap is not null)
         {
-            Workers.ReleaseUnsent(keepsFetched: true);
+            Workers.ReleaseUnsent(only: Intake.IsLost);
         }
     }
 

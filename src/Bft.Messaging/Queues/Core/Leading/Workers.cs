@@ -162,11 +162,10 @@ internal sealed class Workers(
         assignments.OnWorkersForgotten();
     }
 
-    /// <summary>Takes back the jobs that no worker has got yet, or only those of them whose content the leader lacks.</summary>
-    public void ReleaseUnsent(bool keepsFetched = false)
+    /// <summary>Takes back the jobs that no worker has got yet, or some of them.</summary>
+    public void ReleaseUnsent(Predicate<JobId>? only = null)
     {
-        IEnumerable<Assignment> unsent = _owed.SelectMany(worker => worker.Unsent);
-        foreach (Assignment assignment in unsent.Where(one => !keepsFetched || jobs.Find(one.Ticket.Job)?.Content is null).ToArray())
+        foreach (Assignment assignment in _owed.SelectMany(worker => worker.Unsent).Where(one => only?.Invoke(one.Ticket.Job) != false).ToArray())
         {
             assignments.Release(assignment);
             NoteHunger(assignment.Worker);

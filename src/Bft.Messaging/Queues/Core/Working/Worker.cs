@@ -14,6 +14,9 @@ internal sealed class Worker(ulong run, QueueSettings settings, MemberClock cloc
     /// <summary>A job that ends this soon after its arrival earns one more in advance, and a later one costs one.</summary>
     private const long FastMs = WaitMaxMs / 2;
 
+    /// <summary>A job that an idle handler could not begin stays away this long, or the leader would offer no other.</summary>
+    private const long BlockedMs = 1000;
+
     /// <summary>Results wait this long for others, and for their handlers to ask again.</summary>
     private const long GatherMs = 5;
 
@@ -382,7 +385,7 @@ internal sealed class Worker(ulong run, QueueSettings settings, MemberClock cloc
                     continue;
                 }
 #endif
-                End(job, JobOutcome.Returned);
+                End(job, JobOutcome.Returned, delayMs: wanted > 0 && !job.IsBehind ? BlockedMs : 0);
             }
         }
     }
