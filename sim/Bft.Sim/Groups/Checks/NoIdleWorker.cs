@@ -42,7 +42,7 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         JobStory[] unsaved = [.. topic.Stories.Where(story => story is { SavedAtMs: null, Job.Kind: not JobKind.NoJob }
             && !(story.Job.RetriedIn < topic.Generation) && story.Job.PublishedAtMs <= NowMs)];
         ProcessLife[] processes = [.. Run.Checkers.Processes.Where(process => process.Topic == topic)];
-        bool isExcused = Array.Exists(unsaved, MustRunAlone) || NowMs <= Plan.TypoUntilMs
+        bool isExcused = Array.Exists(unsaved, MustRunAlone) || NowMs <= Plan.TypoUntilMs || IsEndingAtGap(unsaved, processes)
             || (Plan.HasLiar && NowMs <= GroupPlan.FaultsEndMs + GroupPlan.SilenceMs)
             || (Run.OutageUntilMs > 0 && NowMs <= Run.OutageUntilMs + GroupPlan.SilenceMs);
         long sinceMs = processes.Select(process => process.EndedAtMs ?? process.StartedAtMs).DefaultIfEmpty().Max();
@@ -74,6 +74,11 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
     /// <summary>A new leader cannot read the key of a held job that retention has deleted.</summary>
     private static bool IsBehindUnknownKey(JobStory story, JobStory[] unsaved) => story.Job.Facts.Key != 0 && Array.Exists(
         unsaved, other => other.Job.IsDeleted && other.Mark.Holder != 0);
+
+    /// <summary>R12: a leader that has met a gap reads no further, and lets the running jobs end.</summary>
+    private bool IsEndingAtGap(JobStory[] unsaved, ProcessLife[] processes) => !Run.Operator.AllowsGaps
+        && Array.Exists(unsaved, story => story.Job.IsDeleted)
+        && Array.Exists(processes, process => process.Calls.Exists(call => call.Outcome == Outcome.Running));
 
     /// <summary>A new leader that finds records deleted cannot know that the last one has left.</summary>
     private bool MayBeMissed(ProcessLife process) =>
