@@ -152,6 +152,11 @@ internal sealed class JobIntake(
     /// <param name="earlier">The last earlier job of its publisher with the same id and payload, if the host knows one.</param>
     public void OnRead(JobFacts job, object content, EarlierCopy? earlier = null)
     {
+        if (IsAhead(job.Id))
+        {
+            jobs.Forget(job.Id);
+        }
+
         Advance(job.Id.Range(job.EndsBatch));
         OnFetched(earlier is { } copy ? jobs.Copies.Add(job, copy) : job, content);
     }
@@ -161,7 +166,10 @@ internal sealed class JobIntake(
     {
         _awaited.Remove(job.Id);
         _retried.Remove(job.Id);
-        jobs.Add(job, content);
+        if (!IsAhead(job.Id) || progress.MarkOf(job.Id) is { Holder: not 0 })
+        {
+            jobs.Add(job, content);
+        }
     }
 
     /// <summary>What <see cref="Wanted"/> has named is a message that needs no handler.</summary>
@@ -265,6 +273,11 @@ internal sealed class JobIntake(
 
     public void OnMarked(JobId id, Mark mark)
     {
+        if (mark.Holder == 0 && IsAhead(id))
+        {
+            jobs.Forget(id);
+        }
+
         if (Reading == 0 || jobs.Find(id) is not null)
         {
             return;
@@ -317,9 +330,11 @@ internal sealed class JobIntake(
         }
     }
 
-    /// <summary>Tells whether the reading will not bring the job: it is a dead letter, was passed as a delayed one, or waits.</summary>
-    private bool IsOutOfReach(JobId id) =>
-        Gap is not null || progress.MarkOf(id)?.Origin is not null || id.At < _read.GetValueOrDefault(id.Stream) || IsPaused(id.Stream);
+    /// <summary>Q5: tells whether the reading has yet to come to a job. Earlier jobs may have its key, so it is known only while it is held.</summary>
+    private bool IsAhead(JobId id) => !(id.At < _read.GetValueOrDefault(id.Stream)) && progress.MarkOf(id)?.Origin is null;
+
+    /// <summary>Tells whether the reading will not bring the job: it is a dead letter, was passed as a delayed one, or the reading waits.</summary>
+    private bool IsOutOfReach(JobId id) => !IsAhead(id) || Gap is not null || IsPaused(id.Stream);
 
     private bool IsAtWorker(JobId id) =>
 #if PLANTED

@@ -133,7 +133,15 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
         Copies.OnFinished(range);
         foreach (JobId id in _jobs.In(range))
         {
-            OpenJob job = Find(id)!;
+            Forget(id);
+        }
+    }
+
+    /// <summary>Forgets a job, if it is known. It has no place in its key's order until it is added again.</summary>
+    public void Forget(JobId id)
+    {
+        if (Find(id) is { } job)
+        {
             job.IsFinished = true;
             Update(job);
         }
@@ -144,10 +152,9 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     {
         Shares.ClearDistant();
         Copies.Clear();
-        foreach ((_, OpenJob job) in _jobs.Entries.ToArray())
+        foreach ((JobId id, _) in _jobs.Entries.ToArray())
         {
-            job.IsFinished = true;
-            Update(job);
+            Forget(id);
         }
     }
 
