@@ -21,6 +21,13 @@ public sealed class GroupTests
     }
 
     [Theory]
+    [InlineData(28493037)]
+    [InlineData(28493865)]
+    [InlineData(29293911)]
+    [InlineData(29643095)]
+    public void Seeds_that_exposed_a_defect_pass(ulong seed) => Assert.Null(new GroupRun(seed).Run().Checkers.Violation);
+
+    [Theory]
     [InlineData(50, 3)]
     [InlineData(100, 30)]
     [InlineData(1000, 300)]

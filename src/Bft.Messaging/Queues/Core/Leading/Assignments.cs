@@ -13,17 +13,17 @@ internal sealed record DyingJob(Assignment Assignment, object Content)
 /// A mark names the worker that holds its job. A mark without an assignment is an <em>orphan</em>, as all are when a term begins. Its
 /// worker's next session either lists the job, which adopts it, or does not, which shows that it never began.
 /// </remarks>
-internal sealed class Assignments(TopicProgress progress, ProgressChanges changes, OpenJobs jobs, MemberClock clock)
+internal sealed class Assignments(TopicProgress progress, ProgressChanges changes, OpenJobs jobs, Term term, MemberClock clock)
 {
     private readonly Dictionary<JobId, Assignment> _current = []; // of the open jobs; bound: the workers' capacities
-    private readonly HashSet<JobId> _orphans = []; // bound: the marks
-    private readonly HashSet<JobId> _overruled = []; // bound: the current ones
+    private readonly Dictionary<JobId, Mark> _orphans = []; // bound: the marks
+    private readonly HashSet<JobId> _overruled = []; // bound: the current ones and the orphans
     private readonly List<Assignment> _dying = []; // without their content so far; bound: the current ones
 
     /// <summary>The jobs to copy to the dead letters. They stay here until those are certified, so that a stop can wait for them.</summary>
     public List<DyingJob> DeadLetters { get; } = []; // bound: the current ones
 
-    public IReadOnlyCollection<JobId> Orphans => _orphans;
+    public IReadOnlyCollection<JobId> Orphans => _orphans.Keys;
 
     /// <summary>Tells whether a worker may have a job. If not, the leader needs the job's content.</summary>
     public bool IsAtWorker(JobId id) => _current.TryGetValue(id, out Assignment? known)
@@ -121,6 +121,7 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
     public void TakeBack(JobId orphan, bool hasCrashed)
     {
         Mark mark = progress.MarkOf(orphan)!.Value;
+        _orphans.Remove(orphan);
         changes.Mark(orphan, hasCrashed ? Crashed(mark) : mark.HeldBy(0));
     }
 
@@ -133,13 +134,17 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
                 _overruled.Add(id);
             }
         }
+        else if (term.Phase == TermPhase.Leading && _orphans.TryGetValue(id, out Mark held) && held.Count == mark.Count && held.Holder != mark.Holder)
+        {
+            _overruled.Add(id);
+        }
         else if (mark.Holder == 0)
         {
             _orphans.Remove(id);
         }
         else
         {
-            _orphans.Add(id);
+            _orphans[id] = mark;
         }
     }
 
@@ -155,7 +160,7 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
 
     public void OnReset()
     {
-        foreach (JobId id in _current.Keys.Concat(_orphans).ToArray())
+        foreach (JobId id in _current.Keys.Concat(_orphans.Keys).ToArray())
         {
             OnFinished(id);
         }
@@ -173,20 +178,31 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
         _dying.Clear();
         foreach (JobId id in progress.Claimed)
         {
-            _orphans.Add(id);
+            _orphans[id] = progress.MarkOf(id)!.Value;
         }
+    }
+
+    /// <summary>A late record of an earlier term must not take a job from the worker that has it, or that may have begun it.</summary>
+    public void MarkOverruledAgain()
+    {
+        foreach (JobId id in _overruled.Count == 0 ? [] : _overruled.ToArray())
+        {
+            if (_current.TryGetValue(id, out Assignment? assignment))
+            {
+                changes.Mark(id, progress.MarkOf(id)!.Value.HeldBy(assignment.Worker.Run, assignment.IsAlone));
+            }
+            else if (_orphans.TryGetValue(id, out Mark held))
+            {
+                changes.Mark(id, progress.MarkOf(id)!.Value.HeldBy(held.Holder, held.Suspicion.HasFlag(Suspicion.RunsAlone)));
+            }
+        }
+
+        _overruled.Clear();
     }
 
     /// <param name="isLost">Tells the jobs whose content is gone, so that they cannot become dead letters.</param>
     public void Advance(Predicate<JobId> isLost)
     {
-        // A late record of an earlier term must not take a job from the worker that has it.
-        foreach (JobId id in _overruled.Count == 0 ? [] : _overruled.Where(_current.ContainsKey).ToArray())
-        {
-            changes.Mark(id, progress.MarkOf(id)!.Value.HeldBy(_current[id].Worker.Run, _current[id].IsAlone));
-        }
-
-        _overruled.Clear();
         _dying.RemoveAll(TryPassToHost);
         foreach (Assignment dying in _dying)
         {

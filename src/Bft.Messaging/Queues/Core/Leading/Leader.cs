@@ -70,8 +70,8 @@ internal sealed class Leader : IProgressListener
         _changes = new ProgressChanges(_progress);
         _snapshots = new SnapshotSchedule(settings.Retention, run);
         _jobs = new OpenJobs(settings, _progress, clock);
-        _assignments = new Assignments(_progress, _changes, _jobs, clock);
         Term = new Term(run, subject, clock, settings.IsGroup);
+        _assignments = new Assignments(_progress, _changes, _jobs, Term, clock);
         Workers = new Workers(settings, Term, _progress, _changes, _jobs, _assignments, clock);
         Intake = new JobIntake(settings, _progress, _jobs, _changes, _assignments, Workers);
         _assigner = new JobAssigner(settings, _jobs, Intake, _changes, _assignments, Workers);
@@ -227,6 +227,11 @@ internal sealed class Leader : IProgressListener
         if (entry.Record is { } record)
         {
             OnRecord(message, record, isLive);
+        }
+
+        if (!Workers.IsClosed)
+        {
+            _assignments.MarkOverruledAgain();
         }
 
         ReviewSubjects();
