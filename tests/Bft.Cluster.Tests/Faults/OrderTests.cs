@@ -2,6 +2,7 @@ using Bft.Cluster.Tests.Support;
 using Bft.Crypto;
 using Bft.Protocol.Verification;
 using Bft.Wire.Frames;
+using Grpc.Core;
 
 namespace Bft.Cluster.Tests.Faults;
 
@@ -100,11 +101,28 @@ public sealed class OrderTests : IAsyncLifetime
         }
     }
 
+    /// <summary>On a busy machine, the traced witness can miss its own timeout for a handshake.</summary>
+    private static async Task<RawCall<IPublishRequest, IPublishReply>> OpenAsync(RawClient client)
+    {
+        CancellationToken deadline = ProcessCluster.Deadline;
+        while (true)
+        {
+            try
+            {
+                return await client.PublishAsync();
+            }
+            catch (RpcException) when (!deadline.IsCancellationRequested)
+            {
+                await Wait.PassAsync(TimeSpan.FromMilliseconds(100));
+            }
+        }
+    }
+
     private async Task PublishOneByOneAsync()
     {
         using Ed25519Signer signer = _cluster.SignerOf("publisher");
         using RawClient client = new(_cluster, 0);
-        using RawCall<IPublishRequest, IPublishReply> call = await client.PublishAsync();
+        using RawCall<IPublishRequest, IPublishReply> call = await OpenAsync(client);
         await _cluster[0].ThawAsync(); // for the trace: from here on
         await PublishAsync(SmallBatches, 100);
         for (int megabytes = 0; megabytes < Megabytes; megabytes += 25)

@@ -21,7 +21,7 @@ internal sealed partial class Strace : IAsyncDisposable
     private Strace(Process process) => _process = process;
 
     /// <summary>What stands before a command that is traced from its first call on. The process keeps its number: the tracer is its grandchild.</summary>
-    public static string[] Before(string output, string calls) => ["strace", "-D", "-f", "-yy", "-s", "8", "-o", output, "-e", $"trace={calls}"];
+    public static string[] Before(string output, string calls) => ["strace", "-D", "-f", "--seccomp-bpf", "-yy", "-s", "8", "-o", output, "-e", $"trace={calls}"];
 
     /// <summary>Begins to trace a process that runs, with all its threads.</summary>
     /// <param name="witness">Which.</param>

@@ -62,14 +62,17 @@ internal sealed class Traffic : IAsyncDisposable
         Traffic traffic = self = new Traffic(cluster, clients, accusations) { MayBeAccused = mayBeAccused };
         foreach (Topic topic in new[] { ProcessCluster.NewTopic(), ProcessCluster.NewTopic() })
         {
-            foreach (BftClient client in clients[..2])
+            Reader[] readers = new Reader[2];
+            for (int i = 0; i < readers.Length; i++)
             {
-                traffic._writers.Add(new Writer(await client.OpenPublisherAsync(topic, new PublisherOptions { KeepReceipts = true }, ProcessCluster.Deadline), client.Identity));
+                readers[i] = new Reader(await clients[2].SubscribeAsync(topic, subscribe, ProcessCluster.Deadline));
+                traffic._readers.Add(readers[i]);
             }
 
-            for (int i = 0; i < 2; i++)
+            foreach (BftClient client in clients[..2])
             {
-                traffic._readers.Add(new Reader(await clients[2].SubscribeAsync(topic, subscribe, ProcessCluster.Deadline)));
+                Publisher publisher = await client.OpenPublisherAsync(topic, new PublisherOptions { KeepReceipts = true }, ProcessCluster.Deadline);
+                traffic._writers.Add(new Writer(publisher, client.Identity, () => readers.Min(reader => reader.CountOf(client.Identity))));
             }
         }
 

@@ -13,20 +13,25 @@ internal sealed class Writer
 {
     private const int ReceiptEach = 20; // each holds its chunk, up to 16 KiB
 
+    /// <summary>Ten seconds of load. Without this limit, the readers on a slow machine would never catch up.</summary>
+    private const int UnreadMax = 2500;
+
     // Each beat makes a batch. At the long tier's rate, four writers keep two cores busy.
     private static readonly int BeatMs = TestRun.Size(100, 20);
     private static readonly int MessagesPerBeat = BeatMs / 4;
 
     private readonly Publisher _publisher;
+    private readonly Func<int> _read;
     private readonly CancellationTokenSource _enough = new();
     private readonly List<Task> _waiting = [];
     private readonly Task _running;
     private int _sent;
     private int _lastReceipt = -1;
 
-    public Writer(Publisher publisher, PublicKey key)
+    public Writer(Publisher publisher, PublicKey key, Func<int> read)
     {
         _publisher = publisher;
+        _read = read;
         Key = key;
         _running = Task.Run(RunAsync);
     }
@@ -78,7 +83,7 @@ internal sealed class Writer
         using PeriodicTimer beat = new(TimeSpan.FromMilliseconds(BeatMs));
         while (!_enough.IsCancellationRequested)
         {
-            for (int i = 0; i < MessagesPerBeat && !_enough.IsCancellationRequested; i++)
+            for (int i = 0; i < MessagesPerBeat && _sent - _read() < UnreadMax && !_enough.IsCancellationRequested; i++)
             {
                 int number = _sent;
                 PublishTicket ticket = await SendAsync(number);
