@@ -17,6 +17,7 @@ public sealed class SecretTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task No_private_key_is_in_what_is_printed_whatever_goes_wrong()
     {
         string home = Path.Combine(_cluster.Folder.Root, "witness-3");

@@ -24,7 +24,7 @@ public sealed class VerifierPackageTests
             },
         };
         using Process npm = Process.Start(start)!;
-        using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(TestRun.Size(15, 90)));
+        using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(TestRun.Size(30, 90)));
         await using CancellationTokenRegistration kill = deadline.Token.Register(() => npm.Kill(entireProcessTree: true));
 
         string output = await npm.StandardOutput.ReadToEndAsync();

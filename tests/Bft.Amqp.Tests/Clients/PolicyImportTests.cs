@@ -39,6 +39,7 @@ public sealed class PolicyImportTests
     ];
 
     [RabbitFact]
+    [Trait("Category", "Long")]
     public async Task An_export_is_imported_with_its_policies_or_not_at_all_and_its_program_sees_no_difference()
     {
         await using GatewayServer gateway = await GatewayServer.StartAsync();

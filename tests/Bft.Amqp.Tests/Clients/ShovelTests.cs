@@ -7,6 +7,7 @@ namespace Bft.Amqp.Tests.Clients;
 public sealed class ShovelTests
 {
     [RabbitFact]
+    [Trait("Category", "Long")]
     public async Task A_moved_message_reaches_only_its_queue_and_keeps_the_key_that_routes_its_dead_letter()
     {
         await using GatewayServer gateway = await GatewayServer.StartAsync();

@@ -120,6 +120,7 @@ public sealed class DashboardTests(SharedDashboard shared) : IClassFixture<Share
     }
 
     [ProgramFact("chromium")]
+    [Trait("Category", "Long")]
     public async Task A_search_finds_each_field_and_is_part_of_the_address()
     {
         await using Tab tab = await shared.OpenAsync(OddTopic, Tab.Phone);
@@ -141,6 +142,7 @@ public sealed class DashboardTests(SharedDashboard shared) : IClassFixture<Share
     }
 
     [ProgramFact("chromium")]
+    [Trait("Category", "Long")]
     public async Task A_search_says_what_is_unread_and_goes_further_back()
     {
         await using Tab tab = await shared.OpenAsync("topic=long&q=needle");

@@ -11,7 +11,7 @@ public sealed class DemoTests : IDisposable
     public void Dispose() => _temporary.Dispose();
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task Every_step_is_done_and_nothing_is_left_behind()
     {
         using BftProcess process = BftProcess.Start(Demo("--json"));

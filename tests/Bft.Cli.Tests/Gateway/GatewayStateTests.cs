@@ -16,6 +16,7 @@ public sealed class GatewayStateTests : IDisposable
     private readonly TestCluster _cluster = new();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_large_state_file_moves_whole_although_the_move_is_killed()
     {
         const int Retained = 76_000;
@@ -61,6 +62,7 @@ public sealed class GatewayStateTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task G10_messages_at_QoS_2_arrive_once_although_the_gateway_is_killed_under_load()
     {
         const int Window = 50;

@@ -34,6 +34,7 @@ public sealed class SecretTests(ITestOutputHelper output) : IDisposable
 
     [Theory]
     [MemberData(nameof(Seeds))]
+    [Trait("Category", "Long")]
     public async Task No_client_gets_a_secret_of_a_topic_that_it_may_not_read(int seed)
     {
         _random = new Random(seed);

@@ -79,6 +79,7 @@ public sealed class TieringTests
     }
 
     [ProgramFact("minio")]
+    [Trait("Category", "Long")]
     public async Task S4_a_deleted_and_a_corrupted_object_are_repaired_and_an_abandoned_upload_is_deleted()
     {
         await using TieredCluster tiered = await TieredCluster.MadeAsync();

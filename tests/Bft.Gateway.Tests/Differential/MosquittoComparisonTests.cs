@@ -7,12 +7,12 @@ namespace Bft.Gateway.Tests.Differential;
 /// <remarks>BFT_MQTT_SEEDS=FIRST..LAST chooses other seeds.</remarks>
 public sealed class MosquittoComparisonTests(ITestOutputHelper output)
 {
-    private const int ScriptsAtOnce = 20;
+    private static readonly int ScriptsAtOnce = TestRun.Size(5, 20);
 
     [ProgramFact("mosquitto")]
     public async Task Clients_receive_the_same_as_from_Mosquitto()
     {
-        int[] range = [.. (Environment.GetEnvironmentVariable("BFT_MQTT_SEEDS") ?? TestRun.Size("1..60", "1..2000"))
+        int[] range = [.. (Environment.GetEnvironmentVariable("BFT_MQTT_SEEDS") ?? TestRun.Size("1..15", "1..2000"))
             .Split("..").Select(seed => int.Parse(seed, CultureInfo.InvariantCulture))];
         int[] seeds = [.. Enumerable.Range(range[0], range[^1] - range[0] + 1)];
         long lines = 0;

@@ -128,7 +128,7 @@ public sealed class DirectoryTests : IAsyncLifetime
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task Topics_that_come_and_go_use_up_no_limit_and_leave_no_state()
     {
         await using LocalGateway gateway = await StartAsync("acme/*", new() { Topics = 1, Cursors = 1 });

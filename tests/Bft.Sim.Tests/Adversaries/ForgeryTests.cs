@@ -79,7 +79,7 @@ public sealed class ForgeryTests
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public void Runs_send_every_forgery_and_no_correct_party_accepts_one()
     {
         RunPlan plan = new()

@@ -3,7 +3,7 @@ namespace Bft.Sim.Tests.Scenarios;
 public sealed class CombinedTests
 {
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public void H4_no_verdict_says_more_than_is_true_in_runs_that_combine_all_features()
     {
         HashSet<string> reached = [];

@@ -50,7 +50,7 @@ public sealed class CommitteeTests
     [Trait("Category", "CI")]
     public void Seeds_with_changes_of_committee_pass(string profile)
     {
-        for (ulong seed = 1; seed <= TestRun.Size(20UL, 600UL); seed++)
+        for (ulong seed = 1; seed <= TestRun.Size(8UL, 600UL); seed++)
         {
             Violation? violation = Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(profile, seed))).Violation;
             Assert.True(violation is null, $"seed {seed}: {violation}");

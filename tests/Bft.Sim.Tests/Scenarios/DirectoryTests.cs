@@ -3,7 +3,7 @@ namespace Bft.Sim.Tests.Scenarios;
 public sealed class DirectoryTests
 {
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public void D6_X2_seeds_pass_in_which_admins_remove_clients_and_purge_topics()
     {
         HashSet<string> reached = [];

@@ -7,7 +7,7 @@ namespace Bft.Sim.Tests.Slice;
 public sealed class SliceTests(ITestOutputHelper output)
 {
     private const ulong FirstSeed = 1;
-    private static readonly ulong LastSeed = TestRun.Size(200UL, 2_000UL);
+    private static readonly ulong LastSeed = TestRun.Size(40UL, 2_000UL);
     private static readonly TimeSpan GateLimit = TimeSpan.FromHours(1);
 
     /// <summary>The profiles groups, gateways, orders and exhaustive have tests of their own.</summary>

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { publish, subscribe, textOf, whichCameFirst } from 'bft-verifier';
-import { LiveCluster, until } from './support/program.js';
-import { collect, verify, words } from './support/read.js';
+import { LiveCluster, until } from '../support/program.js';
+import { collect, verify, words } from '../support/read.js';
 
 const live = new LiveCluster();
 const topics = ['bids', 'late', 'short', 'busy'];
