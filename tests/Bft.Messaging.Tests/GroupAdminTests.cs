@@ -121,6 +121,7 @@ public sealed class GroupAdminTests : GroupTest
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_reset_ends_the_loss_of_progress_in_its_own_topic_only()
     {
         (GroupAdmin admin, ConsumeOptions small) = (new(Alice, "small"), Mill with { Group = "small" });

@@ -68,7 +68,7 @@ public sealed class RestoreTests : IDisposable
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task B8_clients_and_retention_wait_until_the_admin_has_confirmed_the_directory()
     {
         await _cluster.StartAsync(All);

@@ -7,6 +7,7 @@ namespace Bft.Cli.Tests.Gateway;
 public sealed class GatewayFaultTests
 {
     [ProgramFact("curl")]
+    [Trait("Category", "Long")]
     public async Task Killing_the_gateway_and_a_witness_loses_nothing_and_without_a_quorum_only_pings_are_answered()
     {
         int confirmed = TestRun.Size(6000, 19_000);

@@ -13,6 +13,7 @@ public sealed class MonitoringTests
     private static readonly string Deploy = Path.Combine(Repository.Root, "deploy");
 
     [ProgramFact("promtool")]
+    [Trait("Category", "Long")]
     public void The_alert_rules_pass_their_tests() =>
         Assert.Null(OutsideProgram.ErrorOf("promtool", "test", "rules", Path.Combine(Deploy, "alerts.test.yml")));
 

@@ -6,6 +6,7 @@ namespace Bft.Cli.Tests.Orders;
 public sealed class OrderOutageTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Commands_about_an_order_wait_for_stopped_witnesses_as_long_as_their_timeout_says()
     {
         using TestCluster cluster = new("client", "orderer");

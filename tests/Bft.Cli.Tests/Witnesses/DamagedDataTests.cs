@@ -13,6 +13,7 @@ public sealed class DamagedDataTests
     private static readonly int[] All = [0, 1, 2, 3];
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task W9_a_missing_file_fails_the_check_and_is_repaired_at_one_witness_and_is_no_empty_topic_at_all_of_them()
     {
         using TestCluster cluster = new();

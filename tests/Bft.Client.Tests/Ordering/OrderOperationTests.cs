@@ -110,7 +110,7 @@ public sealed class OrderOperationTests : DirectoryCluster
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task O17_the_witnesses_show_a_stall_when_all_orderers_are_down()
     {
         await BeginAsync(orderers: 4, hasConsumer: false);

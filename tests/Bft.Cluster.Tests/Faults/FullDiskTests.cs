@@ -16,6 +16,7 @@ public sealed class FullDiskTests : IAsyncLifetime
     public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 
     [MountFact]
+    [Trait("Category", "Long")]
     public async Task S5_a_full_witness_stays_up_starts_on_a_disk_that_others_have_filled_and_catches_up_when_there_is_room()
     {
         SmallDisk disk = _cluster.PutOnSmallDisk(Full, "72m");

@@ -73,7 +73,7 @@ public sealed class RefusingStoreTests
     }
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public async Task A_witness_with_nothing_to_upload_reports_that_its_readers_are_refused()
     {
         await using MockStore store = await MockStore.StartedAsync();

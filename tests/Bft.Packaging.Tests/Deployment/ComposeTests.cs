@@ -15,6 +15,7 @@ public sealed class ComposeTests : IDisposable
     public void Dispose() => _image.Dispose();
 
     [ProgramFact("docker-compose", "setpriv")]
+    [Trait("Category", "Long")]
     public async Task The_trial_makes_its_keys_once_and_serves_an_order_the_gateway_and_the_dashboard_on_loopback()
     {
         int[] ports = FreePorts.Take(4);

@@ -24,6 +24,7 @@ public sealed class PodTests : IDisposable
     public void Dispose() => _image.Dispose();
 
     [ProgramFact("helm", "setpriv")]
+    [Trait("Category", "Long")]
     public async Task Four_pods_certify_a_message_reload_the_ConfigMap_and_survive_a_lost_volume()
     {
         JsonNode[] manifests = await Chart.RenderAsync(Chart.Trial);

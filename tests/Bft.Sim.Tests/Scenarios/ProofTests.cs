@@ -11,7 +11,7 @@ public sealed class ProofTests
         Assert.Null(Run.Perform(new RunRequest(seed, Sim.Profiles.Draw(Sim.Profiles.Proofs, seed))).Violation);
 
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public void H2_A3_seeds_pass_in_which_an_auditor_exports_topics_that_are_purged_or_append_only()
     {
         HashSet<string> reached = [];

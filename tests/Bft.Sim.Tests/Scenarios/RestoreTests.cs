@@ -3,7 +3,7 @@ namespace Bft.Sim.Tests.Scenarios;
 public sealed class RestoreTests
 {
     [Fact]
-    [Trait("Category", "CI")]
+    [Trait("Category", "Long")]
     public void B2_B3_B4_B5_B6_seeds_pass_in_which_all_witnesses_are_restored_from_snapshots_of_different_times()
     {
         HashSet<string> reached = [];
