@@ -25,7 +25,7 @@ internal sealed class PendingRecord(GroupRun run, RecordStream stream, string su
     {
         StoreUpTo(parts.Count);
         RecordPart[] parsed = [.. parts.Select(part => RecordCodec.TryParsePart(part)).OfType<RecordPart>()];
-        ProgressRecord record = RecordCodec.TryParse([.. parsed.SelectMany(part => part.Bytes.ToArray())], parsed[0].IsCompressed)
+        ProgressRecord record = RecordCodec.TryParse([.. parsed.SelectMany(part => part.Bytes.ToArray())], parsed[0].IsCompressed, Term.Own)
             ?? throw new InvalidDataException("A member wrote a record that cannot be read.");
         run.Checkers.OnRecord(writer, record, parts.Sum(part => part.Length + RecordTopic.OverheadBytes));
     }

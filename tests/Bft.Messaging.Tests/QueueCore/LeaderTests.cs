@@ -56,6 +56,31 @@ public sealed class LeaderTests
     }
 
     [Fact]
+    public void Q3_a_deposed_leaders_late_mark_does_not_hide_that_a_job_has_begun()
+    {
+        MemoryGroup group = new();
+        Worker crashing = group.Hire();
+        Worker surviving = group.Hire();
+        MemoryGroup.Host deposed = group.Elect();
+        group.Run(deposed, 0, surviving);
+        Read(deposed, JobIn(stream: 1, batch: 0));
+        OutgoingRecord? late = deposed.Leader.TryTakeRecord();
+
+        MemoryGroup.Host second = group.Elect();
+        group.Run(second, TakeOverMs, crashing);
+        Read(second, JobIn(stream: 1, batch: 0));
+        group.Run(second, 0, crashing);
+        Assert.Equal(1, crashing.TryTake()!.Number);
+        Assert.True(deposed.Store(late));
+
+        MemoryGroup.Host third = group.Elect();
+        group.Run(third, TakeOverMs);
+        Read(third, JobIn(stream: 1, batch: 0));
+        group.Run(third, 2 * Workers.SilenceMs, surviving);
+        Assert.Equal(2, surviving.TryTake()!.Number);
+    }
+
+    [Fact]
     public void A_job_that_must_run_alone_holds_up_only_one_busy_worker()
     {
         MemoryGroup group = new() { Settings = MemoryGroup.Usual with { MaxDeliver = 1 } };

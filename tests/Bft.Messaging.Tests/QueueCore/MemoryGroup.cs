@@ -83,6 +83,18 @@ internal sealed class MemoryGroup(long retainBytes = 4_000_000)
         /// <summary>Whether it can neither read nor search, although it still reaches its workers.</summary>
         public bool IsDeaf { get; set; }
 
+        /// <summary>Adds a record to the group's topic, and returns whether there was one.</summary>
+        public bool Store(OutgoingRecord? record)
+        {
+            foreach (byte[] part in record?.Parts ?? [])
+            {
+                _group.Append(new GroupMessage(_stream, _sequence++, Subject, part, part.Length + OverheadBytes, Term: record!.Term));
+            }
+
+            Leader.OnStored();
+            return record is not null;
+        }
+
         /// <summary>Returns true if a frame or a record was sent.</summary>
         public bool Step(Worker[] workers)
         {
@@ -113,17 +125,6 @@ internal sealed class MemoryGroup(long retainBytes = 4_000_000)
 
             GroupFrame? frame = worker.Session.Route is null ? worker.Session.Knock : worker.TryTakeReport();
             return frame is not null && Leader.Workers.OnFrame(default, default, frame) && frame is Report;
-        }
-
-        private bool Store(OutgoingRecord? record)
-        {
-            foreach (byte[] part in record?.Parts ?? [])
-            {
-                _group.Append(new GroupMessage(_stream, _sequence++, Subject, part, part.Length + OverheadBytes, Term: record!.Term));
-            }
-
-            Leader.OnStored();
-            return record is not null;
         }
 
         private void Read(bool isLive)

@@ -108,7 +108,8 @@ public sealed class RecordCodecTests
         for (int i = 0; i < 5; i++)
         {
             changes.Finish(AnyJob().Range(endsBatch: random.Next(3) == 0));
-            changes.SetMark(AnyJob(), new Mark(random.Next(3), random.Next(2), (ulong)random.Next(3), random.Next(2) * 9000, (Suspicion)random.Next(8)));
+            Mark mark = new(random.Next(3), random.Next(2), (ulong)random.Next(3), random.Next(2) * 9000, (Suspicion)random.Next(8));
+            changes.SetMark(AnyJob(), mark with { Term = random.Next(3) });
         }
 
         return changes.ToSection(Subject);

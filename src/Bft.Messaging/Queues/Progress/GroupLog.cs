@@ -198,7 +198,8 @@ internal sealed class GroupLog
         }
 
         return _assembler.Add(message.Stream, message.Sequence, part) is not { } joined ? default
-            : RecordCodec.TryParse(joined, part.IsCompressed) is { } record && HasRoomFor(record.Sections.Select(one => one.Subject))
+            : RecordCodec.TryParse(joined, part.IsCompressed, message.Term.Own) is { } record
+                && HasRoomFor(record.Sections.Select(one => one.Subject))
                 ? Apply(message, record)
                 : new LogEntry(IsMalformed: true);
     }

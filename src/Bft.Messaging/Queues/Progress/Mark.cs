@@ -30,9 +30,13 @@ internal readonly record struct Mark(int Count, int Version, ulong Holder, long 
     /// <summary>The highest count and version that a record can hold.</summary>
     public const int NumberMax = 1 << 30;
 
+    /// <summary>The counter of the term that wrote it, or 0.</summary>
+    /// <remarks>A leader knows all that earlier terms have handed out, so its marks outrank a deposed leader's late ones.</remarks>
+    public long Term { get; init; }
+
     public bool IsNewerThan(Mark other) =>
-        (Count, Version, Holder, DueMs, (byte)Suspicion).CompareTo(
-            (other.Count, other.Version, other.Holder, other.DueMs, (byte)other.Suspicion)) > 0;
+        (Term, Count, Version, Holder, DueMs, (byte)Suspicion).CompareTo(
+            (other.Term, other.Count, other.Version, other.Holder, other.DueMs, (byte)other.Suspicion)) > 0;
 
     /// <summary>Returns the mark that gives the next delivery to a member, or with 0 to nobody.</summary>
     public Mark HeldBy(ulong holder, bool isAlone = false) => this with

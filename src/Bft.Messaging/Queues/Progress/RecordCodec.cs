@@ -22,12 +22,15 @@ internal static class RecordCodec
     private const byte LastPart = 1, Compressed = 2;
     private const byte Leaving = 1, WantsSnapshot = 4, Snapshot = 8, AllTopics = 16, Claims = 32;
 
-    /// <summary>Returns the payloads of the record's messages, none of which is longer than the limit.</summary>
-    public static IReadOnlyList<byte[]> Encode(ProgressRecord record, int payloadBytesMax)
+    /// <summary>Returns the payloads of the record's messages.</summary>
+    /// <param name="record">The record.</param>
+    /// <param name="payloadBytesMax">The longest payload.</param>
+    /// <param name="term">The writer's term, as the <see cref="TermHeader"/> of the messages names it.</param>
+    public static IReadOnlyList<byte[]> Encode(ProgressRecord record, int payloadBytesMax, long term = 0)
     {
         using MemoryStream plain = new(), packed = new();
         using BinaryWriter writer = new(plain);
-        Write(writer, record);
+        Write(writer, record, term);
         bool isCompressed = plain.Length >= CompressedFrom;
         if (isCompressed)
         {
@@ -56,13 +59,13 @@ internal static class RecordCodec
             : null;
 
     /// <summary>Returns null unless the joined parts are a whole record. The record refers to the array.</summary>
-    public static ProgressRecord? TryParse(byte[] joined, bool isCompressed)
+    public static ProgressRecord? TryParse(byte[] joined, bool isCompressed, long term = 0)
     {
         try
         {
             ArraySegment<byte> bytes = isCompressed ? Inflate(joined) : joined;
             using BinaryReader reader = new(new MemoryStream(bytes.Array!, 0, bytes.Count));
-            ProgressRecord record = Read(reader, bytes.Array!);
+            ProgressRecord record = Read(reader, bytes.Array!, term);
             return reader.BaseStream.Position == bytes.Count ? record : null;
         }
         catch (Exception error) when (error is IOException or InvalidDataException or FormatException)
@@ -84,7 +87,7 @@ internal static class RecordCodec
         return new ArraySegment<byte>(plain.GetBuffer(), 0, (int)plain.Length);
     }
 
-    private static void Write(BinaryWriter writer, ProgressRecord record)
+    private static void Write(BinaryWriter writer, ProgressRecord record, long term)
     {
         MemberState member = record.Member;
         bool hasClaims = record.Sections.Any(section => section.Claim != SubjectClaim.Any);
@@ -108,7 +111,7 @@ internal static class RecordCodec
         writer.Write7BitEncodedInt64(sections.Length);
         foreach (ProgressSection section in sections)
         {
-            SectionCodec.Write(writer, section);
+            SectionCodec.Write(writer, section, term);
         }
 
         foreach (ProgressSection section in hasClaims ? record.Sections : [])
@@ -142,7 +145,7 @@ internal static class RecordCodec
         return sections;
     }
 
-    private static ProgressRecord Read(BinaryReader reader, byte[] bytes)
+    private static ProgressRecord Read(BinaryReader reader, byte[] bytes, long term)
     {
         int flags = RecordFields.Bounded(reader.ReadByte(), (2 * Claims) - 1);
         MemberState member = new()
@@ -165,7 +168,7 @@ internal static class RecordCodec
             covers[SectionCodec.ReadStream(reader)] = (ulong)reader.ReadNumber(long.MaxValue);
         }
 
-        List<ProgressSection> sections = Join(List(reader, 2 * GroupLog.TopicsMax, () => SectionCodec.Read(reader, bytes)));
+        List<ProgressSection> sections = Join(List(reader, 2 * GroupLog.TopicsMax, () => SectionCodec.Read(reader, bytes, term)));
         for (int i = 0; (flags & Claims) != 0 && i < sections.Count; i++)
         {
             sections[i] = sections[i] with { Claim = reader.ReadString() };

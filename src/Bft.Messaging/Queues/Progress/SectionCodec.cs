@@ -11,9 +11,9 @@ internal static class SectionCodec
 
     private const int SubjectBytes = 16;
     private const long EndOfList = 0, NewStream = 1, FirstDistance = 2;
-    private const int SuspicionBits = 7, NewHolder = 8, NewDue = 16, HasOrigin = 32;
+    private const int SuspicionBits = 7, NewHolder = 8, NewDue = 16, HasOrigin = 32, NewTerm = 64;
 
-    public static void Write(BinaryWriter writer, ProgressSection section)
+    public static void Write(BinaryWriter writer, ProgressSection section, long term)
     {
         writer.Write(Convert.FromHexString(section.Subject));
         writer.Write7BitEncodedInt64(section.Generation);
@@ -25,7 +25,8 @@ internal static class SectionCodec
         }
 
         writer.Write7BitEncodedInt64(EndOfList);
-        (last, Mark before) = (null, default);
+        last = null;
+        Mark before = new() { Term = term };
         foreach ((JobId id, Mark mark) in section.Marks)
         {
             WriteId(writer, ref last, id);
@@ -42,14 +43,15 @@ internal static class SectionCodec
     /// <summary>Checks the whole section. Its lists are read from the array again when they are used, which saves memory.</summary>
     /// <param name="reader">A reader of the array from its beginning.</param>
     /// <param name="bytes">The array.</param>
+    /// <param name="term">The term of the record's writer.</param>
     /// <exception cref="IOException">The bytes end early.</exception>
     /// <exception cref="InvalidDataException">They are no section.</exception>
-    public static ProgressSection Read(BinaryReader reader, byte[] bytes)
+    public static ProgressSection Read(BinaryReader reader, byte[] bytes, long term)
     {
         string subject = Convert.ToHexStringLower(Take(reader, SubjectBytes));
         long generation = reader.ReadNumber(TimeMsMax);
         IEnumerable<JobRange> finished = Checked(reader, bytes, ReadRanges);
-        IEnumerable<(JobId, Mark)> marks = Checked(reader, bytes, ReadMarks);
+        IEnumerable<(JobId, Mark)> marks = Checked(reader, bytes, from => ReadMarks(from, term));
         GroupRecord? old = Take(reader, reader.ReadNumber(RecordCodec.BytesMax)) is [_, ..] some
             ? GroupRecord.TryParse(some) ?? throw new InvalidDataException()
             : null;
@@ -143,7 +145,8 @@ internal static class SectionCodec
         mark = Crypto.Planted.Is("group-delay-unsaved") ? mark with { DueMs = 0 } : mark;
 #endif
         writer.Write((byte)((int)mark.Suspicion | (mark.Holder == before.Holder ? 0 : NewHolder)
-            | (mark.DueMs == before.DueMs ? 0 : NewDue) | (mark.Origin is null ? 0 : HasOrigin)));
+            | (mark.DueMs == before.DueMs ? 0 : NewDue) | (mark.Origin is null ? 0 : HasOrigin)
+            | (mark.Term == before.Term ? 0 : NewTerm)));
         writer.Write((byte)0);
         writer.Write7BitEncodedInt64(mark.Count);
         writer.Write7BitEncodedInt64(mark.Version);
@@ -163,14 +166,19 @@ internal static class SectionCodec
             writer.Write(job.Sequence.Value);
             writer.Write(job.Index);
         }
+
+        if (mark.Term != before.Term)
+        {
+            writer.Write7BitEncodedInt64(mark.Term);
+        }
     }
 
-    private static IEnumerable<(JobId, Mark)> ReadMarks(BinaryReader reader)
+    private static IEnumerable<(JobId, Mark)> ReadMarks(BinaryReader reader, long term)
     {
-        Mark mark = default;
+        Mark mark = new() { Term = term };
         for (JobId? last = null; (last = ReadId(reader, last)) is { } id;)
         {
-            int flags = RecordFields.Bounded(reader.ReadByte(), (2 * HasOrigin) - 1);
+            int flags = RecordFields.Bounded(reader.ReadByte(), (2 * NewTerm) - 1);
             reader.ReadByte(); // unused
             mark = new Mark(
                 Count: (int)reader.ReadNumber(Mark.NumberMax),
@@ -178,7 +186,10 @@ internal static class SectionCodec
                 Holder: (flags & NewHolder) == 0 ? mark.Holder : reader.ReadUInt64(),
                 DueMs: (flags & NewDue) == 0 ? mark.DueMs : reader.ReadNumber(TimeMsMax),
                 Suspicion: (Suspicion)(flags & SuspicionBits),
-                Origin: (flags & HasOrigin) == 0 ? null : ReadOrigin(reader));
+                Origin: (flags & HasOrigin) == 0 ? null : ReadOrigin(reader))
+            {
+                Term = (flags & NewTerm) == 0 ? mark.Term : reader.ReadNumber(TimeMsMax),
+            };
             yield return (id, mark);
         }
     }

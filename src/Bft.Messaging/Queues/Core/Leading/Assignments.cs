@@ -11,19 +11,19 @@ internal sealed record DyingJob(Assignment Assignment, object Content)
 /// <summary>Q7, Q8: keeps the marks of held jobs true to what the workers hold, and turns their results into progress.</summary>
 /// <remarks>
 /// A mark names the worker that holds its job. A mark without an assignment is an <em>orphan</em>, as all are when a term begins. Its
-/// worker's next session either lists the job, which adopts it, or does not, which shows that it never began.
+/// worker's next session either lists the job, which adopts it, or does not, which shows that it never began. Each assignment
+/// has a mark of this term, so no late record of an earlier one can take its job away.
 /// </remarks>
 internal sealed class Assignments(TopicProgress progress, ProgressChanges changes, OpenJobs jobs, Term term, MemberClock clock)
 {
     private readonly Dictionary<JobId, Assignment> _current = []; // of the open jobs; bound: the workers' capacities
-    private readonly Dictionary<JobId, Mark> _orphans = []; // bound: the marks
-    private readonly HashSet<JobId> _overruled = []; // bound: the current ones and the orphans
+    private readonly HashSet<JobId> _orphans = []; // bound: the marks
     private readonly List<Assignment> _dying = []; // without their content so far; bound: the current ones
 
     /// <summary>The jobs to copy to the dead letters. They stay here until those are certified, so that a stop can wait for them.</summary>
     public List<DyingJob> DeadLetters { get; } = []; // bound: the current ones
 
-    public IReadOnlyCollection<JobId> Orphans => _orphans.Keys;
+    public IReadOnlyCollection<JobId> Orphans => _orphans;
 
     /// <summary>Tells whether a worker may have a job. If not, the leader needs the job's content.</summary>
     public bool IsAtWorker(JobId id) => _current.TryGetValue(id, out Assignment? known)
@@ -40,7 +40,7 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
         _current[job.Id] = assignment;
         worker.Unsent.Add(assignment);
         job.NeedsContent = true;
-        changes.Mark(job.Id, job.Mark.HeldBy(worker.Run, isAlone));
+        SetMark(job.Id, job.Mark.HeldBy(worker.Run, isAlone));
         return assignment;
     }
 
@@ -122,29 +122,18 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
     {
         Mark mark = progress.MarkOf(orphan)!.Value;
         _orphans.Remove(orphan);
-        changes.Mark(orphan, hasCrashed ? Crashed(mark) : mark.HeldBy(0));
+        SetMark(orphan, hasCrashed ? Crashed(mark) : mark.HeldBy(0));
     }
 
     public void OnMarked(JobId id, Mark mark)
     {
-        if (_current.TryGetValue(id, out Assignment? assignment))
-        {
-            if (mark.Holder != assignment.Worker.Run)
-            {
-                _overruled.Add(id);
-            }
-        }
-        else if (term.Phase == TermPhase.Leading && _orphans.TryGetValue(id, out Mark held) && held.Count == mark.Count && held.Holder != mark.Holder)
-        {
-            _overruled.Add(id);
-        }
-        else if (mark.Holder == 0)
+        if (mark.Holder == 0 || _current.ContainsKey(id))
         {
             _orphans.Remove(id);
         }
         else
         {
-            _orphans[id] = mark;
+            _orphans.Add(id);
         }
     }
 
@@ -160,7 +149,7 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
 
     public void OnReset()
     {
-        foreach (JobId id in _current.Keys.Concat(_orphans.Keys).ToArray())
+        foreach (JobId id in _current.Keys.Concat(_orphans).ToArray())
         {
             OnFinished(id);
         }
@@ -178,26 +167,8 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
         _dying.Clear();
         foreach (JobId id in progress.Claimed)
         {
-            _orphans[id] = progress.MarkOf(id)!.Value;
+            _orphans.Add(id);
         }
-    }
-
-    /// <summary>A late record of an earlier term must not take a job from the worker that has it, or that may have begun it.</summary>
-    public void MarkOverruledAgain()
-    {
-        foreach (JobId id in _overruled.Count == 0 ? [] : _overruled.ToArray())
-        {
-            if (_current.TryGetValue(id, out Assignment? assignment))
-            {
-                changes.Mark(id, progress.MarkOf(id)!.Value.HeldBy(assignment.Worker.Run, assignment.IsAlone));
-            }
-            else if (_orphans.TryGetValue(id, out Mark held))
-            {
-                changes.Mark(id, progress.MarkOf(id)!.Value.HeldBy(held.Holder, held.Suspicion.HasFlag(Suspicion.RunsAlone)));
-            }
-        }
-
-        _overruled.Clear();
     }
 
     /// <param name="isLost">Tells the jobs whose content is gone, so that they cannot become dead letters.</param>
@@ -249,8 +220,11 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
         if (isUnchanged)
         {
             _current[ticket.Job] = assignment;
+            SetMark(ticket.Job, mark.HeldBy(worker.Run, assignment.IsAlone));
         }
     }
+
+    private void SetMark(JobId id, Mark mark) => changes.Mark(id, mark with { Term = term.Header.Own });
 
     /// <summary>Returns false if the result is outdated. One that comes again in a new session finds its job dying.</summary>
     private bool TryKill(RemoteWorker worker, Assignment? assignment, JobResult result)
@@ -319,7 +293,7 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
             JobId id = assignment.Ticket.Job;
             _current.Remove(id);
             jobs.SetNeedsContent(id, false);
-            changes.Mark(id, next(progress.MarkOf(id)!.Value));
+            SetMark(id, next(progress.MarkOf(id)!.Value));
         }
     }
 }

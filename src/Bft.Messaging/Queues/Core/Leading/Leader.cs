@@ -229,11 +229,6 @@ internal sealed class Leader : IProgressListener
             OnRecord(message, record, isLive);
         }
 
-        if (!Workers.IsClosed)
-        {
-            _assignments.MarkOverruledAgain();
-        }
-
         ReviewSubjects();
         return !entry.IsMalformed;
     }
@@ -352,6 +347,7 @@ internal sealed class Leader : IProgressListener
 
     void IProgressListener.OnMarked(JobId id, Mark mark)
     {
+        Term.OnMark(mark);
         _jobs.OnMarked(id, mark);
         _assignments.OnMarked(id, mark);
         Intake.OnMarked(id, mark);
@@ -514,7 +510,7 @@ internal sealed class Leader : IProgressListener
 #endif
         string claim = Intake.Subjects.Claim;
         ProgressRecord record = isSnapshot ? _log.Snapshot(state, header: (_subject, claim)) : new ProgressRecord(state, [changes]);
-        IReadOnlyList<byte[]> parts = RecordCodec.Encode(record, _settings.PayloadBytesMax);
+        IReadOnlyList<byte[]> parts = RecordCodec.Encode(record, _settings.PayloadBytesMax, Term.Header.Own);
 
         // The roster comes first, so that a snapshot covers it and yet keeps it.
         if (!isLeaving && (IsRosterDue() || (isSnapshot && Workers.Count > 1)))

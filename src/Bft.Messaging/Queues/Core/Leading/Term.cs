@@ -112,6 +112,16 @@ internal sealed class Term(ulong run, string subject, MemberClock clock, bool is
         }
     }
 
+    /// <summary>A snapshot of another topic's leader can bring a later term's mark before that term's claim.</summary>
+    public void OnMark(Mark mark)
+    {
+        _highest = Math.Max(_highest, mark.Term);
+        if (Phase != TermPhase.Starting && mark.Term > Id.Counter)
+        {
+            End();
+        }
+    }
+
     /// <summary>Records of the group's topic are deleted.</summary>
     /// <param name="wereUnread">Whether this member may have missed one.</param>
     public void OnLoss(bool wereUnread)
@@ -192,7 +202,8 @@ internal sealed class Term(ulong run, string subject, MemberClock clock, bool is
             _lastLed = term;
         }
 
-        if (Phase != TermPhase.Starting && term > Id)
+        // Marks are ordered by the counter alone, so two terms with the same one must not both lead.
+        if (Phase != TermPhase.Starting && term != Id && term.Counter >= Id.Counter)
         {
             End();
         }
