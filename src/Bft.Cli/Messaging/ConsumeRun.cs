@@ -52,8 +52,7 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
         try
         {
             Interlocked.Increment(ref _busy);
-            using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(ended.Token, job.CancellationToken);
-            await HandleAsync(job, stop.Token);
+            await HandleAsync(job, job.CancellationToken);
             idleTimeout.OnProgress();
             Interlocked.Decrement(ref _busy);
         }

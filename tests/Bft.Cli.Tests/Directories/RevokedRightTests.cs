@@ -41,7 +41,7 @@ public sealed class RevokedRightTests
         await cluster.OkAsync("publish", "jobs", "long");
         Task<BftResult> working = cluster.RunAsync(
             "consume", "jobs", "--group", "mill", "--identity", "alice", "--max-deliver", "1", "--ack-wait", "1h",
-            "--exec", $"touch '{cluster["begun"]}'; exec sleep 3600");
+            "--exec", $"echo $$ >'{cluster["pid"]}'; touch '{cluster["begun"]}'; exec sleep 3600");
         while (!File.Exists(cluster["begun"]) && !working.IsCompleted)
         {
             await Task.Delay(50);
@@ -51,6 +51,8 @@ public sealed class RevokedRightTests
 
         BftResult stopped = await working;
         Assert.True(stopped.ExitCode != 0 && stopped.Error.Contains("group/mill", StringComparison.Ordinal), stopped.ToString());
+        string command = $"/proc/{(await File.ReadAllTextAsync(cluster["pid"])).Trim()}";
+        await Deadline.UntilAsync(() => !Directory.Exists(command), () => "The command still runs.");
         Assert.Equal("long", (await cluster.OkAsync("consume", "jobs", "--group", "mill", "-n", "1", "-t", "60", "--raw")).Output);
     }
 }

@@ -39,14 +39,8 @@ internal sealed class GapGuard(MessageBus bus, TopicStreams streams, ConsumeOpti
         }
     }
 
-    /// <exception cref="CursorGapException">The leader has come to its gap.</exception>
-    public void Check()
-    {
-        if (shared.Use(leader => leader.IsAtGap ? _first ?? GivenUp(leader) : null) is { } gap)
-        {
-            throw StopAt(gap, streams.Topic, options);
-        }
-    }
+    /// <summary>Returns the gap to which the leader has come, or null. Call it under the member's lock.</summary>
+    public SlotsSkipped? ReachedBy(Leader leader) => leader.IsAtGap ? _first ?? GivenUp(leader) : null;
 
     public static CursorGapException StopAt(SlotsSkipped gap, Topic topic, ConsumeOptions options) =>
         new(topic, options.Group is null ? "consumer" : "group", options.Group ?? options.Name, gap);

@@ -25,6 +25,7 @@ internal sealed class LeaderRun
     private readonly Queue<(JobId Id, object? Content)> _duplicates = new(); // until the next check; bound: the open jobs
     private (long Searches, int DeadLetters, int Reading, bool HasRoom) _shown;
     private long _checkAtMs;
+    private SlotsSkipped? _gap;
 
     /// <param name="bus">The bus.</param>
     /// <param name="streams">The topic of the jobs, of which nothing is known yet.</param>
@@ -69,6 +70,7 @@ internal sealed class LeaderRun
             _duplicates.Enqueue(duplicate);
         }
 
+        _gap = _gaps.ReachedBy(Leader);
         (long, int, int, bool) now = (Leader.Term.Searches, Leader.DeadLetters.Count, Leader.Intake.Reading, Leader.Intake.HasRoom);
         if (record is not null || now != _shown)
         {
@@ -102,7 +104,10 @@ internal sealed class LeaderRun
             _watch.Check();
         }
 
-        _gaps.Check();
+        if (_gap is { } gap)
+        {
+            throw GapGuard.StopAt(gap, _streams.Topic, _options);
+        }
     }
 
     private async Task RunAsync(Task earlier)

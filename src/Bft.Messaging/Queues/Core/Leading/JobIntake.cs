@@ -26,7 +26,7 @@ internal sealed class JobIntake(
     private readonly HashSet<JobId> _awaited = []; // held jobs that are not read yet; bound: their marks
     private readonly Dictionary<JobId, JobRange> _deletedAtWorkers = []; // deleted jobs that a worker holds; bound: their marks
     private readonly HashSet<JobShare> _paused = []; // bound: the topic's senders
-    private TopicProgress _lost = new(); // has the gaps as its finished ranges; bound: the open jobs and the topic's streams
+    private readonly Dictionary<StreamKey, RangeSet> _lost = []; // the gaps; bound: the open jobs and the topic's streams
     private long _pausedAtMs;
     private WantedJob[] _probes = [];
     private long _probedAtMs;
@@ -94,7 +94,8 @@ internal sealed class JobIntake(
     public bool IsPaused(StreamKey stream) => HasPausedSender && jobs.Shares.Find(stream) is { } share && _paused.Contains(share);
 
     /// <summary>Tells whether a job is in a gap, and its content was not kept.</summary>
-    public bool IsLost(JobId id) => Gap is not null && _lost.IsFinished(id) && jobs.Find(id)?.Content is null;
+    public bool IsLost(JobId id) =>
+        _lost.TryGetValue(id.Stream, out RangeSet? gaps) && gaps.Skip(id.At) != id.At && jobs.Find(id)?.Content is null;
 
     /// <summary>Returns true if the message is finished, has another subject or a paused sender, so that the host goes on.</summary>
     /// <param name="message">The next message of a stream.</param>
@@ -241,7 +242,7 @@ internal sealed class JobIntake(
     {
         Fetching++;
         Gap = null;
-        _lost = new TopicProgress();
+        _lost.Clear();
         DuplicateWindow = workers.DuplicateWindow;
         Parts.Clear();
         Subjects.Clear();
@@ -362,7 +363,8 @@ internal sealed class JobIntake(
         else
         {
             Gap ??= progress.OpenIn(range).First();
-            _lost.Finish(range);
+            _lost.TryAdd(range.Stream, new RangeSet());
+            _lost[range.Stream].Add(range.From, range.To);
         }
     }
 

@@ -15,10 +15,10 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
 
     private readonly string _claim = SubjectClaim.Of(patterns);
     private readonly SubjectFilter? _filter = patterns is null ? null : new SubjectFilter(patterns);
-    private readonly List<SubjectFilter> _unmatched = [.. (patterns ?? []).Select(pattern => new SubjectFilter(pattern))];
+    private readonly HashSet<string> _names = [.. (patterns ?? []).Select(SubjectClaim.NameOf)];
+    private readonly List<Pattern> _unmatched = [.. (patterns ?? []).Distinct().Select(pattern => new Pattern(pattern))];
     private readonly List<JobRange> _gaps = []; // the jobs that were passed over and are still open; bound: GapsMax
     private readonly Dictionary<StreamKey, int> _lastGaps = []; // bound: the same
-    private readonly HashSet<string> _matched = new(StringComparer.Ordinal); // by their names; bound: the patterns
     private bool _hasOtherClaim;
     private bool _lacksMatchedPattern;
 
@@ -26,12 +26,16 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
     public bool AreRefused => _hasOtherClaim || (_lacksMatchedPattern && !AreSettled);
 
     /// <summary>The <see cref="SubjectClaim"/> of the member's next record.</summary>
-    public string Claim => AreSettled ? _claim : _matched.Count > 0 ? SubjectClaim.OfMatched(_matched) : SubjectClaim.Any;
+    public string Claim => AreSettled ? _claim
+        : HasMatch ? SubjectClaim.OfMatched(_names.Except(_unmatched.Select(pattern => pattern.Name)))
+        : SubjectClaim.Any;
 
     /// <summary>A pattern that has matched no job although others were passed over, or null.</summary>
-    public string? Doubtful => _gaps.Count > 0 ? _unmatched[0].Patterns[0] : null;
+    public string? Doubtful => _gaps.Count > 0 ? _unmatched[0].Filter.Patterns[0] : null;
 
     private bool AreSettled => _unmatched.Count == 0;
+
+    private bool HasMatch => _unmatched.Count < _names.Count;
 
     /// <summary>Takes the claim of the group's records, or of the topic's owner.</summary>
     public void OnClaim(string claim)
@@ -50,8 +54,8 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
         else if (!AreSettled)
         {
             HashSet<string> names = new(SubjectClaim.MatchedIn(claim), StringComparer.Ordinal);
-            _lacksMatchedPattern |= !names.IsSubsetOf(patterns!.Select(SubjectClaim.NameOf));
-            NoteMatches(pattern => names.Contains(NameOf(pattern)));
+            _lacksMatchedPattern |= !names.IsSubsetOf(_names);
+            NoteMatches(names, static (pattern, matched) => matched.Contains(pattern.Name));
         }
     }
 
@@ -65,7 +69,7 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
 
         if (!AreSettled)
         {
-            OnTaken(subject);
+            NoteMatches(subject, static (pattern, taken) => pattern.Filter.Matches(taken));
         }
 
         return true;
@@ -94,7 +98,7 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
             _lastGaps[job.Stream] = _gaps.Count;
             _gaps.Add(job);
         }
-        else if (_matched.Count > 0 && !AreRefused)
+        else if (HasMatch && !AreRefused)
         {
             Settle();
             return false;
@@ -110,20 +114,21 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
         _lastGaps.Clear();
     }
 
-    private static string NameOf(SubjectFilter pattern) => SubjectClaim.NameOf(pattern.Patterns[0]);
-
-    /// <summary>It is a method of its own, so that settled patterns allocate no closure for a job.</summary>
-    private void OnTaken(string subject) => NoteMatches(pattern => pattern.Matches(subject));
-
-    private void NoteMatches(Predicate<SubjectFilter> hasMatched)
+    private void NoteMatches<T>(T evidence, Func<Pattern, T, bool> hasMatched)
     {
         if (AreRefused)
         {
             return;
         }
 
-        _matched.UnionWith(_unmatched.FindAll(hasMatched).Select(NameOf));
-        _unmatched.RemoveAll(hasMatched);
+        for (int i = _unmatched.Count - 1; i >= 0; i--)
+        {
+            if (hasMatched(_unmatched[i], evidence))
+            {
+                _unmatched.RemoveAt(i);
+            }
+        }
+
         if (AreSettled)
         {
             Settle();
@@ -139,5 +144,12 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
         }
 
         Clear();
+    }
+
+    private sealed class Pattern(string text)
+    {
+        public string Name { get; } = SubjectClaim.NameOf(text);
+
+        public SubjectFilter Filter { get; } = new(text);
     }
 }
