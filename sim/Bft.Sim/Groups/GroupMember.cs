@@ -30,6 +30,7 @@ internal sealed class GroupMember : ITunnelOutputs
         {
             Run = (ulong)run.Random.NextInt64(1, long.MaxValue),
             HasTypo = run.NowMs < run.Plan.TypoUntilMs,
+            AllowsGaps = run.Operator.AllowsGaps,
         };
         QueueSettings settings = run.Plan.Settings with
         {
@@ -37,7 +38,7 @@ internal sealed class GroupMember : ITunnelOutputs
             KeyOf = job => run.Mistake == HostMistake.IgnoresKeys ? 0 : ((GroupJob)job).Facts.Key,
             DuplicateWindow = run.Plan.HasCopies ? run.Random.Next(3) : 0,
             Subjects = DrawSubjects(),
-            AllowsGaps = run.Operator.AllowsGaps,
+            AllowsGaps = Life.AllowsGaps,
         };
         _member = new Member(Life.Run, default, topic.Subject, settings, run.Plan.IsGroup ? this : null);
         _handlers = new Handlers(run, _member.Worker, Life);

@@ -10,6 +10,9 @@ internal sealed class ProcessLife(JobTopic topic, long startedAtMs)
     /// <summary>Whether it was started with other subjects than its group is meant to take.</summary>
     public bool HasTypo { get; init; }
 
+    /// <summary>Whether the operator had allowed gaps when it was started.</summary>
+    public bool AllowsGaps { get; init; }
+
     public required ulong Run { get; init; }
 
     public List<HandlerCall> Calls { get; } = [];

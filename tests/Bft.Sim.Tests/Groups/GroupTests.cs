@@ -26,6 +26,7 @@ public sealed class GroupTests
     [InlineData(28493865)]
     [InlineData(29293911)]
     [InlineData(29643095)]
+    [InlineData(31004330)]
     public void Seeds_that_exposed_a_defect_pass(ulong seed) => Assert.Null(new GroupRun(seed).Run().Checkers.Violation);
 
     [Theory]

@@ -13,6 +13,7 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
     private const long TakeOverMs = 3000;
 
     private readonly Dictionary<JobTopic, ProcessLife> _claimants = []; // until they lead
+    private readonly Dictionary<JobTopic, ProcessLife> _leaders = [];
     private long _duelAtMs = -TakeOverMs;
 
     private long TripsMs => 1000 + (16 * (Plan.DelayMaxMs + GroupPlan.TickMs));
@@ -22,6 +23,7 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         if (writer is not null && record.Member.IsLeading)
         {
             _claimants.Remove(writer.Topic);
+            _leaders[writer.Topic] = writer;
         }
         else if (writer is not null && !_claimants.TryAdd(writer.Topic, writer) && _claimants[writer.Topic] != writer)
         {
@@ -42,7 +44,7 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         JobStory[] unsaved = [.. topic.Stories.Where(story => story is { SavedAtMs: null, Job.Kind: not JobKind.NoJob }
             && !(story.Job.RetriedIn < topic.Generation) && story.Job.PublishedAtMs <= NowMs)];
         ProcessLife[] processes = [.. Run.Checkers.Processes.Where(process => process.Topic == topic)];
-        bool isExcused = Array.Exists(unsaved, MustRunAlone) || NowMs <= Plan.TypoUntilMs || IsEndingAtGap(unsaved, processes)
+        bool isExcused = Array.Exists(unsaved, MustRunAlone) || NowMs <= Plan.TypoUntilMs || IsEndingAtGap(topic, unsaved, processes)
             || (Plan.HasLiar && NowMs <= GroupPlan.FaultsEndMs + GroupPlan.SilenceMs)
             || (Run.OutageUntilMs > 0 && NowMs <= Run.OutageUntilMs + GroupPlan.SilenceMs);
         long sinceMs = processes.Select(process => process.EndedAtMs ?? process.StartedAtMs).DefaultIfEmpty().Max();
@@ -76,7 +78,8 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         unsaved, other => other.Job.IsDeleted && other.Mark.Holder != 0);
 
     /// <summary>R12: a leader that has met a gap reads no further, and lets the running jobs end.</summary>
-    private bool IsEndingAtGap(JobStory[] unsaved, ProcessLife[] processes) => !Run.Operator.AllowsGaps
+    private bool IsEndingAtGap(JobTopic topic, JobStory[] unsaved, ProcessLife[] processes) =>
+        (!Run.Operator.AllowsGaps || _leaders.GetValueOrDefault(topic) is { AllowsGaps: false, EndedAtMs: null })
         && Array.Exists(unsaved, story => story.Job.IsDeleted)
         && Array.Exists(processes, process => process.Calls.Exists(call => call.Outcome == Outcome.Running));
 
