@@ -207,7 +207,7 @@ internal static class BenchCommand
               amqp          persistent messages through a gateway's queue, with confirms and acks, at 100 B and 1 KiB
               order         the highest rate and a lone message's latency with four orderers, in turn with a plain topic
               messaging     work queues, encryption, requests and subjects beside plain publishing
-              queues        the rate of one worker, and the time that three need for jobs of very uneven length
+              queues        the rate of 1, 100 and 1,000 workers, and the time that three need for jobs of very uneven length
 
             Faults:
               dead          the witness is killed
