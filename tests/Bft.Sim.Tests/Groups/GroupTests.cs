@@ -27,6 +27,7 @@ public sealed class GroupTests
     [InlineData(29293911)]
     [InlineData(29643095)]
     [InlineData(31004330)]
+    [InlineData(31009451)]
     public void Seeds_that_exposed_a_defect_pass(ulong seed) => Assert.Null(new GroupRun(seed).Run().Checkers.Violation);
 
     [Theory]

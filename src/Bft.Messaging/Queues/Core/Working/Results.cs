@@ -1,14 +1,14 @@
 namespace Bft.Messaging;
 
 /// <summary>Q7: keeps a worker's results until a leader has settled them, and repeats them in each new session.</summary>
-internal sealed class Results
+internal sealed class Results(MemberClock clock)
 {
     /// <summary>So many results with the longest reasons fit into a frame.</summary>
     private const int PerReportMax = 1024;
 
     // New jobs come only with the record that settles earlier results, which bounds both.
-    private readonly Dictionary<long, (JobResult Result, JobDelivery Delivery, string Reason)> _unsettled = [];
-    private readonly Queue<JobResult> _unreported = new();
+    private readonly Dictionary<long, Entry> _unsettled = [];
+    private readonly Queue<Entry> _unreported = new();
     private readonly Dictionary<JobId, long> _finished = []; // the serials of those that finish their job; bound: the same
     private long _serial;
 
@@ -34,8 +34,9 @@ internal sealed class Results
             Reason = delivery.IsSecret ? "" : Messaging.DeadLetters.Shorten(reason),
             Deliveries = deliveries,
         };
-        _unsettled.Add(result.Serial, (result, delivery, reason));
-        _unreported.Enqueue(result);
+        Entry entry = new(result, delivery, reason, clock.NowMs);
+        _unsettled.Add(result.Serial, entry);
+        _unreported.Enqueue(entry);
         if (outcome == JobOutcome.Dead)
         {
             Dying++;
@@ -51,7 +52,7 @@ internal sealed class Results
         JobResult[] taken = new JobResult[Math.Min(_unreported.Count, PerReportMax)];
         for (int i = 0; i < taken.Length; i++)
         {
-            taken[i] = _unreported.Dequeue();
+            taken[i] = WithRestOfDelay(_unreported.Dequeue());
         }
 
         return taken;
@@ -60,9 +61,9 @@ internal sealed class Results
     public void ReportAgain()
     {
         _unreported.Clear();
-        foreach (JobResult result in _unsettled.Values.Select(one => one.Result).OrderBy(result => result.Serial))
+        foreach (Entry entry in _unsettled.Values.OrderBy(one => one.Result.Serial))
         {
-            _unreported.Enqueue(result);
+            _unreported.Enqueue(entry);
         }
     }
 
@@ -70,7 +71,7 @@ internal sealed class Results
     {
         foreach (long serial in answer.DeadLetters)
         {
-            if (_unsettled.TryGetValue(serial, out (JobResult, JobDelivery Delivery, string Reason) dead))
+            if (_unsettled.TryGetValue(serial, out Entry dead))
             {
                 DeadLetters.Enqueue((dead.Delivery, dead.Reason));
             }
@@ -82,9 +83,16 @@ internal sealed class Results
         }
     }
 
+    /// <summary>The time without a leader counts towards a retry's delay. The clock has no fractions, so one millisecond does not.</summary>
+    private JobResult WithRestOfDelay(Entry entry)
+    {
+        long waitedMs = Math.Min(clock.NowMs - entry.AtMs - 1, entry.Result.DelayMs);
+        return waitedMs > 0 ? entry.Result with { DelayMs = entry.Result.DelayMs - waitedMs } : entry.Result;
+    }
+
     private void Settle(long serial)
     {
-        if (!_unsettled.Remove(serial, out (JobResult Result, JobDelivery, string) settled))
+        if (!_unsettled.Remove(serial, out Entry settled))
         {
             return;
         }
@@ -98,4 +106,6 @@ internal sealed class Results
             _finished.Remove(settled.Result.Ticket.Job);
         }
     }
+
+    private readonly record struct Entry(JobResult Result, JobDelivery Delivery, string Reason, long AtMs);
 }

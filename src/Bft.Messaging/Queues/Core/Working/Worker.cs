@@ -25,7 +25,7 @@ internal sealed class Worker(ulong run, QueueSettings settings, MemberClock cloc
     private readonly Dictionary<JobId, JobDelivery> _held = []; // the newest of each job in both
     private readonly HashSet<JobId> _runningJobs = [];
     private readonly HashSet<ulong> _runningKeys = [];
-    private readonly Results _results = new();
+    private readonly Results _results = new(clock);
     private int _prefetch;
     private int _reportedCapacity;
     private long? _newsSinceMs;
