@@ -28,6 +28,7 @@ public sealed class GroupTests
     [InlineData(29643095)]
     [InlineData(31004330)]
     [InlineData(31009451)]
+    [InlineData(32000095)]
     public void Seeds_that_exposed_a_defect_pass(ulong seed) => Assert.Null(new GroupRun(seed).Run().Checkers.Violation);
 
     [Theory]

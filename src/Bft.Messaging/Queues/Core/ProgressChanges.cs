@@ -5,7 +5,7 @@ internal sealed class ProgressChanges(TopicProgress progress)
 {
     private TopicProgress _unrecorded = new();
 
-    /// <summary>Whether a change is not recorded yet.</summary>
+    /// <summary>Whether something has changed since the last record.</summary>
     public bool HasNews { get; private set; }
 
     /// <summary>The number of the record that will carry the next change.</summary>
@@ -48,13 +48,15 @@ internal sealed class ProgressChanges(TopicProgress progress)
     }
 
     /// <summary>Forgets the changes, because they belong to progress that was reset.</summary>
-    public void Discard() => (_unrecorded, HasNews) = (new TopicProgress(), false);
+    /// <remarks>Their record is still due, because results wait for its number.</remarks>
+    public void Discard() => _unrecorded = new TopicProgress();
 
     /// <summary>Returns the changes since the last call.</summary>
     public ProgressSection Take(string subject)
     {
         ProgressSection section = _unrecorded.ToSection(subject) with { Generation = progress.Generation };
         Discard();
+        HasNews = false;
         NextRecord++;
         return section;
     }
