@@ -19,7 +19,7 @@ internal sealed class Member
     /// <summary>The rank of a member that is elected, so that no later candidate takes its seats while it reads the records.</summary>
     private const ulong Elected = 1UL << 63;
 
-    /// <summary>A member that was elected while it stopped leads for this long, so that others which stop need no election of their own.</summary>
+    /// <summary>A leader outlasts its own worker by this long, so that others which stop with it need no election.</summary>
     private const long LingerMs = 1000;
 
     private readonly ulong _run;
@@ -31,6 +31,7 @@ internal sealed class Member
     private long _mayLeadAtMs;
     private long _lingersUntilMs;
     private bool _hasHadCompany;
+    private bool _awaitsCompany; // it was elected while it stopped, so the others have had no time to call
 
     /// <param name="run">A random number for this process, other than 0.</param>
     /// <param name="key">Its key.</param>
@@ -102,9 +103,9 @@ internal sealed class Member
                     Tunnels.StopStanding();
                     _hasHadCompany = true;
                 }
-                else if (Worker.IsStopping && _hasHadCompany)
+                else
                 {
-                    _lingersUntilMs = Clock.NowMs + LingerMs;
+                    _awaitsCompany = Worker.IsStopping && _hasHadCompany;
                 }
 
                 return true;
@@ -159,7 +160,11 @@ internal sealed class Member
         }
 
         Leader.MayClaim = isSeated;
-        if (Worker.IsOver && Clock.NowMs >= _lingersUntilMs)
+        if (!Worker.IsOver)
+        {
+            _lingersUntilMs = Clock.NowMs + LingerMs;
+        }
+        else if (Clock.NowMs >= _lingersUntilMs || !(_awaitsCompany || Leader.Workers.HasOthers))
         {
             Leader.Stop();
         }

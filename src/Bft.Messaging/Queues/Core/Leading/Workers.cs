@@ -41,6 +41,9 @@ internal sealed class Workers(
     /// <summary>The largest that a member has asked for, so that the election does not decide whether duplicates run.</summary>
     public int DuplicateWindow { get; private set; } = settings.DuplicateWindow;
 
+    /// <summary>Whether another member works for this leader, and has not left.</summary>
+    public bool HasOthers => _all.Values.Any(IsListed);
+
     public bool HasHungry => _hungry.Count > 0;
 
     /// <summary>Whether a worker waits for something that needs the lease.</summary>
