@@ -132,7 +132,7 @@ internal sealed class MemberLoop
         JobDelivery[] overruns = member.Advance();
         if (member.Tunnels?.Refusal is { } refusal)
         {
-            throw new SubscriptionRefusedException(((GroupTopic)_store).Topic, refusal);
+            throw new SubscriptionRefusedException(_topic, $"this client cannot work on it in '{((GroupTopic)_store).Topic}'. {refusal}");
         }
 
         if (member.Worker.IsRefused && Shared.Failure is null)

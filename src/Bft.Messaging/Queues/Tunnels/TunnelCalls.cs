@@ -71,7 +71,7 @@ internal sealed class TunnelCalls(MessageBus bus, JoinFrame tunnel) : ITunnelOut
 
     private static string? RefusalIn(Exception error) => error switch
     {
-        RpcException { StatusCode: StatusCode.Unimplemented } => "the witnesses run a version whose groups work in another way. Upgrade them first.",
+        RpcException { StatusCode: StatusCode.Unimplemented } => "The witnesses run a version whose groups work in another way. Upgrade them first.",
         RpcException { StatusCode: StatusCode.PermissionDenied or StatusCode.Unauthenticated } => CallFailures.Describe(error),
         _ => null,
     };
