@@ -77,7 +77,6 @@ internal sealed class Term(ulong run, string subject, MemberClock clock, bool is
         _mayHaveUnknownRival = _hasLoss && (isAgain || _highest == 0 || _lastLed.Counter != _highest);
 #if PLANTED
         _mayHaveUnknownRival &= !Crypto.Planted.Is("group-deleted-claim-forgotten");
-        _highest = Crypto.Planted.Is("group-deleted-claim-forgotten") ? _writers.Values.Select(one => one.Id.Counter).DefaultIfEmpty().Max() : _highest;
 #endif
 
         // The clock keeps the order when a purge has deleted the earlier terms.
@@ -95,7 +94,11 @@ internal sealed class Term(ulong run, string subject, MemberClock clock, bool is
     /// <summary>Takes each record of the group's topic.</summary>
     public void OnRecord(GroupMessage message, MemberState writer)
     {
-        _highest = Math.Max(_highest, Math.Max(message.Term.Own, message.Term.Highest));
+        long named = Math.Max(message.Term.Own, message.Term.Highest);
+#if PLANTED
+        named = Crypto.Planted.Is("group-deleted-claim-forgotten") && message.Subject != subject ? 0 : named;
+#endif
+        _highest = Math.Max(_highest, named);
         if (writer.Run == 0 || !isGroup)
         {
             return;
