@@ -6,6 +6,7 @@ namespace Bft.Cli;
 internal sealed class Interruption : IDisposable
 {
     private readonly CancellationTokenSource _source = new();
+    private readonly CancellationTokenSource _aborted = new();
     private readonly PosixSignalRegistration[] _registrations;
     private int _code;
     private long _firstAtMs;
@@ -18,6 +19,9 @@ internal sealed class Interruption : IDisposable
     ];
 
     public CancellationToken Token => _source.Token;
+
+    /// <summary>Is cancelled by the second signal. The process ends when its callbacks have run.</summary>
+    public CancellationToken Aborted => _aborted.Token;
 
     /// <summary>A signal this soon after the first counts as the same one. `timeout` sends each signal twice.</summary>
     public TimeSpan RepeatWindow { get; set; }
@@ -33,6 +37,7 @@ internal sealed class Interruption : IDisposable
         }
 
         _source.Dispose();
+        _aborted.Dispose();
     }
 
     private void On(PosixSignalContext context, int signal)
@@ -45,6 +50,10 @@ internal sealed class Interruption : IDisposable
         {
             context.Cancel = true;
             _source.Cancel();
+        }
+        else if (!context.Cancel)
+        {
+            _aborted.Cancel();
         }
     }
 }

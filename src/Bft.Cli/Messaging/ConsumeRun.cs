@@ -105,8 +105,8 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
         using CancellationTokenSource kill = session.Time.StartTimeout(Timeout.InfiniteTimeSpan, CancellationToken.None);
         await using CancellationTokenRegistration draining = stop.Register(() => kill.CancelAfter(drain));
         HandlerResult result = await (session.IsJson
-            ? Handler.RunToErrorAsync(command, job, options.AckWait, session.Time, kill.Token)
-            : Handler.RunAsync(command, job, options.AckWait, session.Time, read: null, kill.Token));
+            ? Handler.RunToErrorAsync(command, job, options.AckWait, session, kill.Token)
+            : Handler.RunAsync(command, job, options.AckWait, session, read: null, kill.Token));
         if (result.Failure is not null)
         {
             // The signal or the closed output may have made the command fail, and that is not the job's fault.

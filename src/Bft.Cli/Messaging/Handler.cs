@@ -25,17 +25,21 @@ internal static class Handler
     /// <param name="command">The shell command.</param>
     /// <param name="message">Its input.</param>
     /// <param name="timeout">Its time.</param>
-    /// <param name="time">Measures that.</param>
+    /// <param name="session">Has the clock and the signals.</param>
     /// <param name="read">Takes its output, or is null to leave that on standard output. A failure ends the command.</param>
     /// <param name="cancellationToken">Kills the command, and is not a failure of it.</param>
     /// <exception cref="CommandException">The shell could not be started.</exception>
     /// <exception cref="WorkerSetupException">A program of the command is missing, so it would fail for every message.</exception>
     public static async Task<HandlerResult> RunAsync(
-        string command, ReceivedMessage message, TimeSpan timeout, TimeProvider time,
+        string command, ReceivedMessage message, TimeSpan timeout, Session session,
         Func<Stream, CancellationToken, Task<HandlerResult>>? read, CancellationToken cancellationToken)
     {
+        TimeProvider time = session.Time;
         using CancellationTokenSource limit = time.StartTimeout(timeout, cancellationToken);
         using Process process = Start(command, message, readsOutput: read is not null);
+
+        // A command that outlived this process would run beside its job's next delivery.
+        await using CancellationTokenRegistration aborting = session.Interruption.Aborted.Register(Kill);
         try
         {
             _ = FeedAsync(process.StandardInput.BaseStream, message);
@@ -69,6 +73,11 @@ internal static class Handler
         }
         finally
         {
+            Kill();
+        }
+
+        void Kill()
+        {
             if (!process.HasExited)
             {
                 process.Kill(entireProcessTree: true);
@@ -79,11 +88,11 @@ internal static class Handler
     /// <summary>Runs the command with its output copied to standard error.</summary>
     /// <inheritdoc cref="RunAsync"/>
     public static async Task<HandlerResult> RunToErrorAsync(
-        string command, ReceivedMessage message, TimeSpan timeout, TimeProvider time, CancellationToken cancellationToken)
+        string command, ReceivedMessage message, TimeSpan timeout, Session session, CancellationToken cancellationToken)
     {
         Task copying = Task.CompletedTask;
-        HandlerResult result = await RunAsync(command, message, timeout, time, BeginCopying, cancellationToken);
-        await copying.WaitAsync(LastOutputTimeout, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        HandlerResult result = await RunAsync(command, message, timeout, session, BeginCopying, cancellationToken);
+        await copying.WaitAsync(LastOutputTimeout, session.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return result;
 
         Task<HandlerResult> BeginCopying(Stream output, CancellationToken _)

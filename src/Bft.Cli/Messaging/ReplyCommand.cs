@@ -59,7 +59,7 @@ internal static class ReplyCommand
         await MessageLoop.RunAsync(session, connection, onlyPrints: false, token => bus.ServeAsync(topic, options, token), async request =>
         {
             HandlerResult result = request.Error is { } error ? new([], error.Description) : await Handler.RunAsync(
-                session.Get(Exec), request, session.Get(ExecTimeout) ?? ExecTimeoutDefault, session.Time,
+                session.Get(Exec), request, session.Get(ExecTimeout) ?? ExecTimeoutDefault, session,
                 (output, token) => ReadAnswerAsync(output, OneMessage.PayloadBytesMax(connection), token), session.Interrupted);
             await (result.Failure is { } failure
                 ? request.ReplyWithFailureAsync(failure, session.Interrupted)

@@ -80,6 +80,20 @@ public sealed class PatternTests(RunningCluster running)
     }
 
     [Fact]
+    public async Task A_second_signal_ends_a_worker_that_drains_together_with_its_command()
+    {
+        await _cluster.OkAsync("publish", "aborted", "first");
+        string command = $"echo $$ >'{_cluster["pid"]}'; exec >/dev/null 2>&1; kill -TERM $PPID; sleep 1; kill -TERM $PPID; exec sleep 600";
+
+        BftResult stopped = await _cluster.RunAsync("consume", "aborted", "--drain", "5m", "--ack-wait", "5m", "--exec", command);
+
+        // The link is gone for a process that has ended, even if nobody has reaped it.
+        string program = $"/proc/{(await File.ReadAllTextAsync(_cluster["pid"])).Trim()}/cwd/.";
+        Assert.Equal(143, stopped.ExitCode);
+        await Deadline.UntilAsync(() => !Directory.Exists(program), () => "The command still runs.");
+    }
+
+    [Fact]
     public async Task A_command_succeeds_although_it_leaves_a_process_that_holds_its_output()
     {
         await _cluster.OkAsync("publish", "daemon", "job");
