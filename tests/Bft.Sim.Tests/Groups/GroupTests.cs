@@ -21,6 +21,7 @@ public sealed class GroupTests
     }
 
     [Theory]
+    [InlineData(1010)]
     [InlineData(24052106)]
     [InlineData(28493037)]
     [InlineData(28493865)]

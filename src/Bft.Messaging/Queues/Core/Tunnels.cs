@@ -29,8 +29,8 @@ internal sealed class Tunnels
     private const long StandMs = 3000;
     private const long FirstProbeMs = 1000;
 
-    /// <summary>Unanswered probes may be what keeps the witnesses too busy for an election, so they soon become rare.</summary>
-    private const long ProbePauseMaxMs = 64_000;
+    /// <summary>Unanswered probes may be what keeps the witnesses too busy for an election, so they become rarer.</summary>
+    private const long ProbePauseMaxMs = 16_000;
 
     private const long RedialMinMs = 50;
     private const long RedialMaxMs = 2000;
