@@ -80,6 +80,37 @@ public sealed class LeaderTests
         Assert.Equal(2, surviving.TryTake()!.Number);
     }
 
+    [Theory]
+    [InlineData(false, new[] { 0, 2 })]
+    [InlineData(true, new[] { 0, 1, 2 })]
+    public void Q5_other_senders_pass_one_whose_share_is_full_only_without_an_order(bool isOrdered, int[] expected)
+    {
+        MemoryGroup group = new() { Settings = MemoryGroup.Usual with { OpenMax = 1, SenderOf = stream => $"{stream}" } };
+        MemoryGroup.Host host = group.Elect();
+        JobIntake intake = host.Leader.Intake;
+        Worker worker = group.Hire();
+        JobFacts[] topic = [JobIn(stream: 1, batch: 0), JobIn(stream: 1, batch: 1), JobIn(stream: 2, batch: 0)];
+        List<int> read = [];
+        foreach ((int place, JobFacts job) in topic.Index())
+        {
+            if (intake.TryPass(job.Id.Range(endsBatch: true), subject: "", isOrdered))
+            {
+                continue;
+            }
+
+            if (!intake.HasRoom)
+            {
+                Assert.Equal($"{topic[0].Id.Stream}", intake.PausedSender);
+                Assert.Equal((1, true), (Work(group, host, worker), intake.HasRoom));
+            }
+
+            Read(host, job);
+            read.Add(place);
+        }
+
+        Assert.Equal(expected, read);
+    }
+
     [Fact]
     public void A_job_that_must_run_alone_holds_up_only_one_busy_worker()
     {

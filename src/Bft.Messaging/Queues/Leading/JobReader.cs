@@ -179,8 +179,9 @@ internal sealed class JobReader(
         }
 
         string? subject = isPart ? null : delivery.Message.Subject ?? "";
+        bool isOrdered = delivery.Batch.OrderPosition is not null;
         bool? isPassed = shared.Use<bool?>(leader => leader.Intake.Reading != reading ? false
-            : leader.Intake.TryPass(range, subject) ? true
+            : leader.Intake.TryPass(range, subject, isOrdered) ? true
             : leader.Intake.HasRoom ? null : false);
         if (isPassed is false)
         {

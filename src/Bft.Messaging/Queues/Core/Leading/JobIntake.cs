@@ -8,7 +8,8 @@ internal readonly record struct WantedJob(JobId Id, Origin? Origin);
 /// <summary>Tells the host where to read the topic of the jobs, and takes what it has read.</summary>
 /// <remarks>
 /// The host reads each stream in order. Beside that, it fetches single jobs whose content was not kept. A sender that has
-/// used up its share is paused: all its further messages are passed over, and are read again when it has room.
+/// used up its share is paused: all its further messages are passed over, and are read again when it has room. In an
+/// ordered topic no job may pass them, so the whole reading waits instead.
 /// </remarks>
 internal sealed class JobIntake(
     QueueSettings settings, TopicProgress progress, OpenJobs jobs, ProgressChanges changes, Assignments assignments, Workers workers)
@@ -27,6 +28,7 @@ internal sealed class JobIntake(
     private readonly Dictionary<JobId, JobRange> _deletedAtWorkers = []; // deleted jobs that a worker holds; bound: their marks
     private readonly HashSet<JobShare> _paused = []; // bound: the topic's senders
     private readonly Dictionary<StreamKey, RangeSet> _lost = []; // the gaps; bound: the open jobs and the topic's streams
+    private JobShare? _nextInOrder; // the share of the next message, if the reading has had to wait for it
     private long _pausedAtMs;
     private WantedJob[] _probes = [];
     private long _probedAtMs;
@@ -48,7 +50,7 @@ internal sealed class JobIntake(
     public JobRange? Gap { get; private set; }
 
     /// <summary>Whether the host should pass on the next message.</summary>
-    public bool HasRoom => Gap is null && (NeedsMore || AwaitsHeldJobs);
+    public bool HasRoom => Gap is null && !AwaitsShare && (NeedsMore || AwaitsHeldJobs);
 
     /// <summary>Whether the reading must begin again, for a new worker's window of duplicates or because the gap was accepted.</summary>
     public bool IsOutdated => Reading > 0 && (workers.DuplicateWindow > DuplicateWindow || (Gap is { } gap && !HasOpenJobs(gap)));
@@ -60,9 +62,11 @@ internal sealed class JobIntake(
     public bool HasUnknownKeys => _deletedAtWorkers.Count > 0 && _deletedAtWorkers.Keys.Any(id => jobs.Find(id) is null);
 
     /// <summary>One of the senders that have used up their shares, or null.</summary>
-    public string? PausedSender => _paused.FirstOrDefault()?.Sender;
+    public string? PausedSender => (AwaitsShare ? _nextInOrder : _paused.FirstOrDefault())?.Sender;
 
     private bool HasPausedSender => _paused.Count > 0;
+
+    private bool AwaitsShare => _nextInOrder is not null && !jobs.Shares.HasRoom(_nextInOrder);
 
     /// <summary>Whether so few jobs could run that the leader should read on.</summary>
     private bool NeedsMore => jobs.ReadyBytes < settings.ShareBytes
@@ -100,8 +104,10 @@ internal sealed class JobIntake(
     /// <summary>Returns true if the message is finished, has another subject or a paused sender, so that the host goes on.</summary>
     /// <param name="message">The next message of a stream.</param>
     /// <param name="subject">Its subject, or null for a part that shares the fate of its large job.</param>
-    public bool TryPass(JobRange message, string? subject)
+    /// <param name="isOrdered">Whether it has a position in its topic's order.</param>
+    public bool TryPass(JobRange message, string? subject, bool isOrdered = false)
     {
+        _nextInOrder = null;
         JobShare share = jobs.Shares.Of(message.Stream);
         if (_paused.Contains(share))
         {
@@ -124,6 +130,12 @@ internal sealed class JobIntake(
 
         if (jobs.Shares.HasRoom(share))
         {
+            return false;
+        }
+
+        if (isOrdered)
+        {
+            _nextInOrder = share;
             return false;
         }
 
@@ -247,6 +259,7 @@ internal sealed class JobIntake(
         Parts.Clear();
         Subjects.Clear();
         _paused.Clear();
+        _nextInOrder = null;
         _read.Clear();
         _awaited.Clear();
         _retried.Clear();
@@ -335,7 +348,7 @@ internal sealed class JobIntake(
     private bool IsAhead(JobId id) => !(id.At < _read.GetValueOrDefault(id.Stream)) && progress.MarkOf(id)?.Origin is null;
 
     /// <summary>Tells whether the reading will not bring the job: it is a dead letter, was passed as a delayed one, or the reading waits.</summary>
-    private bool IsOutOfReach(JobId id) => !IsAhead(id) || Gap is not null || IsPaused(id.Stream);
+    private bool IsOutOfReach(JobId id) => !IsAhead(id) || Gap is not null || AwaitsShare || IsPaused(id.Stream);
 
     private bool IsAtWorker(JobId id) =>
 #if PLANTED
