@@ -22,7 +22,8 @@ internal sealed class DirectoryFollower
     private const long PauseMaxMs = 30_000;
 
     /// <summary>A reading calls all witnesses several times. If a thousand clients of a process read at once, all would time out.</summary>
-    private static readonly ProcessPermits<ClusterId> Readings = new(atOnceMax: 4);
+    /// <remarks>Even a few keep the thread pool so busy with handshakes that a group's leader in that process can lose its lease.</remarks>
+    private static readonly ProcessPermits<ClusterId> Readings = new(atOnceMax: 2);
 
     /// <summary>A reader waits at most this long for the name of a publisher.</summary>
     private static readonly TimeSpan NameWaitMax = TimeSpan.FromSeconds(5);
