@@ -25,9 +25,17 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
     private long Done => Interlocked.Read(ref _done);
 
     /// <summary>Returns the jobs per second that workers with empty handlers acknowledge while the publisher keeps them supplied.</summary>
-    public Task<double> RateAsync(int workers, TimeSpan warmUp, TimeSpan time, CancellationToken cancellationToken) =>
-        WithWorkersAsync(workers, areJobsUneven: false, (_, _) => Task.CompletedTask, async token =>
+    public Task<double> RateAsync(int workers, TimeSpan warmUp, TimeSpan time, CancellationToken cancellationToken)
+    {
+        bool[] hasWorked = new bool[workers];
+        return WithWorkersAsync(workers, areJobsUneven: false, WorkAsync, async token =>
         {
+            await UntilAllWorkAsync(hasWorked, async () =>
+            {
+                await PublishAsync(workers, token);
+                await WhenOpenAsync(0, token);
+                await Task.Delay(TimeSpan.FromMilliseconds(100), Monotonic.Time, token);
+            });
             await SupplyAsync(warmUp, token);
             long before = Done;
             long begun = Monotonic.Now;
@@ -37,6 +45,13 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
             return rate;
         }, cancellationToken);
 
+        Task WorkAsync(int worker, long job)
+        {
+            hasWorked[worker] = true;
+            return Task.CompletedTask;
+        }
+    }
+
     /// <summary>Returns the seconds from publishing jobs of these lengths until three idle workers have done them all.</summary>
     public Task<double> FinishAsync(IReadOnlyList<TimeSpan> lengths, CancellationToken cancellationToken)
     {
@@ -44,13 +59,11 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
         bool[] hasWorked = new bool[Workers];
         return WithWorkersAsync(Workers, areJobsUneven: true, WorkAsync, async token =>
         {
-            // A worker that has done a job has joined, so the time to connect is not measured.
-            while (hasWorked.Contains(false))
+            await UntilAllWorkAsync(hasWorked, async () =>
             {
                 await PublishAsync(4 * Workers, token);
                 await WhenOpenAsync(0, token);
-            }
-
+            });
             Volatile.Write(ref first, _sent);
             long begun = Monotonic.Now;
             await PublishAsync(lengths.Count, token);
@@ -73,14 +86,7 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
         bool[] hasWorked = new bool[workers];
         return WithWorkersAsync(workers, areJobsUneven: true, WorkAsync, async token =>
         {
-            for (long begun = Monotonic.Now; hasWorked.Contains(false); await KeepBusyAsync(TimeSpan.FromSeconds(1), token))
-            {
-                if (Monotonic.Since(begun) > 3 * StallMax)
-                {
-                    throw new LoadFailedException($"After three minutes, {hasWorked.Count(false)} of {workers} workers have had no job.");
-                }
-            }
-
+            await UntilAllWorkAsync(hasWorked, () => KeepBusyAsync(TimeSpan.FromSeconds(1), token));
             await KeepBusyAsync(warmUp, token);
             long before = Done;
             double cpu = cpuSeconds();
@@ -103,6 +109,18 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
             for (long end = Monotonic.In(length); Monotonic.Now < end; await Task.Delay(TimeSpan.FromMilliseconds(100), Monotonic.Time, token))
             {
                 await PublishAsync(_sent - Done < 3 * workers ? workers : 0, token);
+            }
+        }
+    }
+
+    /// <summary>A worker that has done a job has joined, so the time to connect is not measured.</summary>
+    private static async Task UntilAllWorkAsync(bool[] hasWorked, Func<Task> supply)
+    {
+        for (long begun = Monotonic.Now; hasWorked.Contains(false); await supply())
+        {
+            if (Monotonic.Since(begun) > 3 * StallMax)
+            {
+                throw new LoadFailedException($"After three minutes, {hasWorked.Count(false)} of {hasWorked.Length} workers have had no job.");
             }
         }
     }
