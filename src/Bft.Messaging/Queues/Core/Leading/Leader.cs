@@ -22,9 +22,9 @@ internal sealed class Leader : IProgressListener
     private const long IdleTickMs = 1000;
 
     /// <summary>Each so many workers add a millisecond between two records, so that a large group's records are few and full.</summary>
-    private const int WorkersPerPauseMs = 20;
+    private const int WorkersPerPauseMs = 12;
 
-    private const long PauseMaxMs = 25;
+    private const long PauseMaxMs = 100;
 
     private readonly ulong _run;
     private readonly string _subject;
