@@ -105,6 +105,40 @@ public sealed class GapTests(GatewayCluster cluster)
         }
     }
 
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_job_that_was_deleted_stops_its_queue_until_that_is_accepted()
+    {
+        const string Retention = ", retainAge: 3s";
+        const string Queue = "/queues/jobs?group=mill";
+        TestClusterOptions brief = new()
+        {
+            Clients = ["gw", "other"],
+            Groups = ["mill"],
+            Topics = [$"jobs: {{publish: [gw, other], read: [gw, other]{Retention}}}"],
+        };
+        await using BftTestCluster witnesses = await BftTestCluster.StartAsync(brief);
+        await using MessageBus bus = witnesses.CreateBus("other");
+        await using (Consumer first = await bus.OpenConsumerAsync("jobs", new ConsumeOptions { Group = "mill", AllowGaps = true }))
+        {
+            await bus.PublishAsync("jobs", TestMessages.Of("", "done"));
+            await Assert.Single(await first.FetchAsync(1)).AckAsync();
+        }
+
+        await bus.PublishAsync("jobs", TestMessages.Of("", "lost"));
+        await WhenDeletedAsync(witnesses, "gw", "jobs");
+
+        // A gateway serves no queue whose jobs are still at risk.
+        string settings = await File.ReadAllTextAsync(witnesses.ClusterFilePath);
+        await File.WriteAllTextAsync(witnesses.ClusterFilePath, settings.Replace(Retention, "", StringComparison.Ordinal));
+        await using LocalGateway gateway = new(witnesses, "gw", options => options with { Topics = [new("jobs")] });
+        await gateway.StartAsync();
+
+        Assert.Equal(HttpStatusCode.Gone, await gateway.PostAsync(Queue));
+        await bus.AcceptGapsAsync("jobs", new ConsumeOptions { Group = "mill" });
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync($"{Queue}&timeout=2s"));
+    }
+
     /// <summary>Waits until no witness has a message of the topic.</summary>
     private static async Task WhenDeletedAsync(BftTestCluster witnesses, string reader, string topic)
     {
