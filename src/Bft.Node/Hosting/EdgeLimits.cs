@@ -59,7 +59,7 @@ internal sealed record EdgeLimits
     public int ConnectionsPerAddressMax { get; init; } = 480;
 
     /// <summary>The maximum number of connections that one key may have.</summary>
-    /// <value>The default is 448, since each replica of a worker has two.</value>
+    /// <value>The default is 448, so that three witnesses have room for over a thousand workers.</value>
     public int ConnectionsPerIdentityMax { get; init; } = 448;
 
     /// <summary>
