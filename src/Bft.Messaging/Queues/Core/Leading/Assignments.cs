@@ -116,6 +116,12 @@ internal sealed class Assignments(TopicProgress progress, ProgressChanges change
         {
             End(assignment, mark => hasCrashed && assignment.IsSent ? Crashed(mark) : mark.HeldBy(0));
         }
+
+        // A worker that leaves ends with the next record, so no later leader could learn that these jobs never began.
+        foreach (JobId orphan in hasCrashed ? [] : _orphans.Where(id => progress.MarkOf(id)!.Value.Holder == worker.Run).ToArray())
+        {
+            TakeBack(orphan, hasCrashed: false);
+        }
     }
 
     public void TakeBack(JobId orphan, bool hasCrashed)
