@@ -22,6 +22,8 @@ public sealed class GroupTests
 
     [Theory]
     [InlineData(1010)]
+    [InlineData(2168)]
+    [InlineData(1316873)]
     [InlineData(24052106)]
     [InlineData(28493037)]
     [InlineData(28493865)]

@@ -46,7 +46,6 @@ internal sealed class Tunnels
     private long _probeAtMs;
     private long _probePauseMs = WorkerSession.AnswerTimeoutMs;
     private bool _hasProbed;
-    private bool _isProbeUnanswered;
     private long _standsUntilMs;
     private long _mayStandAtMs;
 
@@ -90,7 +89,12 @@ internal sealed class Tunnels
             _probeAtMs = Math.Max(_probeAtMs, link.OpenedAtMs + WorkerSession.AnswerTimeoutMs);
         }
 
-        _isProbeUnanswered &= link == _home;
+        if (link != _home)
+        {
+            _probePauseMs = WorkerSession.AnswerTimeoutMs;
+            _probeAtMs = Math.Min(_probeAtMs, _clock.NowMs + _probePauseMs);
+        }
+
         link.Seat = seat with { IsYours = seat.IsYours && link.Bid != BidFrame.None };
         link.UnansweredSinceMs = null;
         link.Refusal = null;
@@ -134,7 +138,7 @@ internal sealed class Tunnels
         _home = _links[witness];
         _lastUsed = _home;
         _hasProbed = false;
-        _isProbeUnanswered = false;
+        _probePauseMs = WorkerSession.AnswerTimeoutMs;
         foreach (Link link in _links)
         {
             link.ProbedUntilMs = 0;
@@ -264,10 +268,9 @@ internal sealed class Tunnels
             }
         }
 
-        _probePauseMs = _isProbeUnanswered ? Math.Min(4 * _probePauseMs, ProbePauseMaxMs) : WorkerSession.AnswerTimeoutMs;
-        _isProbeUnanswered = true;
         _hasProbed = true;
         _probeAtMs = _clock.NowMs + (_probePauseMs / 2) + Draw(_probePauseMs / 2);
+        _probePauseMs = Math.Min(4 * _probePauseMs, ProbePauseMaxMs);
     }
 
     private int Draw(long limit) => (int)(Hashes.Mix(++_chance) % (ulong)limit);
