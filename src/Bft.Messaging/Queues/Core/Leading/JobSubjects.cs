@@ -15,27 +15,25 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
 
     private readonly string _claim = SubjectClaim.Of(patterns);
     private readonly SubjectFilter? _filter = patterns is null ? null : new SubjectFilter(patterns);
-    private readonly HashSet<string> _names = [.. (patterns ?? []).Select(SubjectClaim.NameOf)];
-    private readonly List<Pattern> _unmatched = [.. (patterns ?? []).Distinct().Select(pattern => new Pattern(pattern))];
+    private readonly Pattern[] _patterns = [.. (patterns ?? []).Distinct().Select(pattern => new Pattern(pattern))];
     private readonly List<JobRange> _gaps = []; // the jobs that were passed over and are still open; bound: GapsMax
     private readonly Dictionary<StreamKey, int> _lastGaps = []; // bound: the same
+    private bool _areSettled = patterns is null or [];
     private bool _hasOtherClaim;
     private bool _lacksMatchedPattern;
 
     /// <summary>Whether the group works with other patterns. The member then takes no job, and the host must stop.</summary>
-    public bool AreRefused => _hasOtherClaim || (_lacksMatchedPattern && !AreSettled);
+    public bool AreRefused => _hasOtherClaim || (_lacksMatchedPattern && !_areSettled);
 
     /// <summary>The <see cref="SubjectClaim"/> of the member's next record.</summary>
-    public string Claim => AreSettled ? _claim
-        : HasMatch ? SubjectClaim.OfMatched(_names.Except(_unmatched.Select(pattern => pattern.Name)))
+    public string Claim => _areSettled ? _claim
+        : HasMatch ? SubjectClaim.OfMatched(_patterns.Where(pattern => pattern.HasMatched).Select(pattern => pattern.Name))
         : SubjectClaim.Any;
 
     /// <summary>A pattern that has matched no job although others were passed over, or null.</summary>
-    public string? Doubtful => _gaps.Count > 0 ? _unmatched[0].Filter.Patterns[0] : null;
+    public string? Doubtful => _gaps.Count > 0 ? _patterns.First(pattern => !pattern.HasMatched).Filter.Patterns[0] : null;
 
-    private bool AreSettled => _unmatched.Count == 0;
-
-    private bool HasMatch => _unmatched.Count < _names.Count;
+    private bool HasMatch => Array.Exists(_patterns, pattern => pattern.HasMatched);
 
     /// <summary>Takes the claim of the group's records, or of the topic's owner.</summary>
     public void OnClaim(string claim)
@@ -51,11 +49,14 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
                 Settle();
             }
         }
-        else if (!AreSettled)
+        else if (!_areSettled)
         {
             HashSet<string> names = new(SubjectClaim.MatchedIn(claim), StringComparer.Ordinal);
-            _lacksMatchedPattern |= !names.IsSubsetOf(_names);
-            NoteMatches(names, static (pattern, matched) => matched.Contains(pattern.Name));
+            _lacksMatchedPattern |= !names.IsSubsetOf(_patterns.Select(pattern => pattern.Name));
+            foreach (Pattern pattern in _patterns)
+            {
+                NoteMatch(pattern, names.Contains(pattern.Name));
+            }
         }
     }
 
@@ -67,9 +68,12 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
             return false;
         }
 
-        if (!AreSettled)
+        if (!_areSettled)
         {
-            NoteMatches(subject, static (pattern, taken) => pattern.Filter.Matches(taken));
+            foreach (Pattern pattern in _patterns)
+            {
+                NoteMatch(pattern, pattern.Filter.Matches(subject));
+            }
         }
 
         return true;
@@ -84,7 +88,7 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
             return false;
         }
 #endif
-        if (AreSettled)
+        if (_areSettled)
         {
             return false;
         }
@@ -114,22 +118,15 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
         _lastGaps.Clear();
     }
 
-    private void NoteMatches<T>(T evidence, Func<Pattern, T, bool> hasMatched)
+    private void NoteMatch(Pattern pattern, bool isMatch)
     {
-        if (AreRefused)
+        if (!isMatch || pattern.HasMatched || AreRefused)
         {
             return;
         }
 
-        for (int i = _unmatched.Count - 1; i >= 0; i--)
-        {
-            if (hasMatched(_unmatched[i], evidence))
-            {
-                _unmatched.RemoveAt(i);
-            }
-        }
-
-        if (AreSettled)
+        pattern.HasMatched = true;
+        if (Array.TrueForAll(_patterns, one => one.HasMatched))
         {
             Settle();
         }
@@ -137,7 +134,7 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
 
     private void Settle()
     {
-        _unmatched.Clear();
+        _areSettled = true;
         foreach (JobRange gap in _gaps)
         {
             changes.Finish(gap);
@@ -151,5 +148,7 @@ internal sealed class JobSubjects(IReadOnlyList<string>? patterns, ProgressChang
         public string Name { get; } = SubjectClaim.NameOf(text);
 
         public SubjectFilter Filter { get; } = new(text);
+
+        public bool HasMatched { get; set; }
     }
 }
