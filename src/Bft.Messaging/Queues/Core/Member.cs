@@ -30,8 +30,7 @@ internal sealed class Member
     private long _seatedAtMs;
     private long _mayLeadAtMs;
     private long _lingersUntilMs;
-    private bool _hasHadCompany;
-    private bool _awaitsCompany; // it was elected while it stopped, so the others have had no time to call
+    private bool _hasHadCompany; // it has worked for another leader, whose other workers may not have called yet
 
     /// <param name="run">A random number for this process, other than 0.</param>
     /// <param name="key">Its key.</param>
@@ -103,10 +102,6 @@ internal sealed class Member
                     Tunnels.StopStanding();
                     _hasHadCompany = true;
                 }
-                else
-                {
-                    _awaitsCompany = Worker.IsStopping && _hasHadCompany;
-                }
 
                 return true;
             case Answer answer:
@@ -164,7 +159,7 @@ internal sealed class Member
         {
             _lingersUntilMs = Clock.NowMs + LingerMs;
         }
-        else if (Clock.NowMs >= _lingersUntilMs || !(_awaitsCompany || Leader.Workers.HasOthers))
+        else if (Clock.NowMs >= _lingersUntilMs || !(_hasHadCompany || Leader.Workers.HasOthers))
         {
             Leader.Stop();
         }
