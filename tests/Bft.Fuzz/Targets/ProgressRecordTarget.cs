@@ -55,7 +55,7 @@ internal sealed class ProgressRecordTarget() : Target<ProgressRecord?>("progress
 
     /// <summary>Only a fixed limit bounds what a compressed record allocates, so <see cref="Judge"/> reads those.</summary>
     protected override ProgressRecord? Decode(byte[] input) =>
-        RecordCodec.TryParsePart(input) is { IsCompressed: false } part ? RecordCodec.TryParse(part.Bytes.ToArray(), isCompressed: false) : null;
+        RecordCodec.TryParsePart(input) is { IsCompressed: false } part ? RecordCodec.TryParse(part.Bytes.ToArray(), isCompressed: false, term: 0) : null;
 
     protected override Outcome Judge(byte[] input, ProgressRecord? decoded)
     {

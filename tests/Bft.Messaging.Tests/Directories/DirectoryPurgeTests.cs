@@ -238,7 +238,7 @@ public sealed class DirectoryPurgeTests : DirectoryTest
     private static ProgressRecord RecordOf(ReadOnlyMemory<byte> payload)
     {
         RecordPart part = RecordCodec.TryParsePart(payload)!.Value;
-        return RecordCodec.TryParse(part.Bytes.ToArray(), part.IsCompressed)!;
+        return RecordCodec.TryParse(part.Bytes.ToArray(), part.IsCompressed, term: 0)!;
     }
 
     private async Task SnapshotAsync(MessageBus bus, Predicate<ProgressRecord> isWanted) =>

@@ -59,7 +59,7 @@ internal static class RecordCodec
             : null;
 
     /// <summary>Returns null unless the joined parts are a whole record. The record refers to the array.</summary>
-    public static ProgressRecord? TryParse(byte[] joined, bool isCompressed, long term = 0)
+    public static ProgressRecord? TryParse(byte[] joined, bool isCompressed, long term)
     {
         try
         {
