@@ -51,8 +51,7 @@ public sealed class RevokedRightTests
 
         BftResult stopped = await working;
         Assert.True(stopped.ExitCode != 0 && stopped.Error.Contains("group/mill", StringComparison.Ordinal), stopped.ToString());
-        string command = $"/proc/{(await File.ReadAllTextAsync(cluster["pid"])).Trim()}";
-        await Deadline.UntilAsync(() => !Directory.Exists(command), () => "The command still runs.");
+        await Deadline.UntilEndedAsync(cluster["pid"]);
         Assert.Equal("long", (await cluster.OkAsync("consume", "jobs", "--group", "mill", "-n", "1", "-t", "60", "--raw")).Output);
     }
 }

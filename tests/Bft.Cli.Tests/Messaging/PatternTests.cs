@@ -87,10 +87,8 @@ public sealed class PatternTests(RunningCluster running)
 
         BftResult stopped = await _cluster.RunAsync("consume", "aborted", "--drain", "5m", "--ack-wait", "5m", "--exec", command);
 
-        // The link is gone for a process that has ended, even if nobody has reaped it.
-        string program = $"/proc/{(await File.ReadAllTextAsync(_cluster["pid"])).Trim()}/cwd/.";
         Assert.Equal(143, stopped.ExitCode);
-        await Deadline.UntilAsync(() => !Directory.Exists(program), () => "The command still runs.");
+        await Deadline.UntilEndedAsync(_cluster["pid"]);
     }
 
     [Fact]

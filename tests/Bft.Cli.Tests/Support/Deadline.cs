@@ -17,4 +17,12 @@ public static class Deadline
             await Task.Delay(Poll);
         }
     }
+
+    /// <summary>Waits for the end of the process whose id is in a file.</summary>
+    public static async Task UntilEndedAsync(string idFile)
+    {
+        // The link is gone for a process that has ended, even if nobody has reaped it.
+        string folder = $"/proc/{(await File.ReadAllTextAsync(idFile)).Trim()}/cwd/.";
+        await UntilAsync(() => !Directory.Exists(folder), () => "The process still runs.");
+    }
 }
