@@ -106,7 +106,7 @@ internal static class ScriptedWorker
                     await HandleAsync(consumer, job, delivery, ended.Token);
                 }
             }
-            catch (Exception error) when (error is OperationCanceledException or OperationInterruptedException or IOException)
+            catch (Exception error) when (error is OperationCanceledException or OperationInterruptedException or IOException or ChannelClosedException)
             {
                 stop.ThrowIfCancellationRequested();
             }
