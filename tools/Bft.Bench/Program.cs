@@ -16,7 +16,6 @@ internal static class Program
     public static async Task<int> Main(string[] args)
     {
         StandardDescriptors.SilenceThoseClosed();
-        Environment.SetEnvironmentVariable(BenchLauncher.NurseryVariable, null); // The measured programs keep their default.
         using Interruption interruption = new();
         (string program, string[] words) = args switch
         {

@@ -20,9 +20,6 @@ internal sealed partial class BenchLauncher(string name, string description) : C
     /// <summary>The variable that names the `bft` whose witnesses and gateway the benchmarks measure.</summary>
     public const string ProgramVariable = "BFT_BENCH_PROGRAM";
 
-    /// <summary>The variable that sets the size of the youngest generation, which a program cannot set for itself.</summary>
-    public const string NurseryVariable = "DOTNET_GCgen0size";
-
     private const string NotInstalled = "This command needs the program bft-bench, which is not installed. "
         + "Install it with `dotnet tool install --global Bft.Bench --source DIR`, where DIR holds the packages "
         + "that `./bft pack` wrote. In a source checkout, `./bft bench` and `./bft plan` build it.";
@@ -36,12 +33,6 @@ internal sealed partial class BenchLauncher(string name, string description) : C
         if (!RuntimeFeature.IsDynamicCodeSupported && Environment.ProcessPath is { } native)
         {
             NativeEnvironment.Set(ProgramVariable, native, overwrite: false);
-        }
-
-        // A thousand workers share that process. With the room of one, it would collect garbage a quarter of the time.
-        if (args.Contains("queues"))
-        {
-            NativeEnvironment.Set(NurseryVariable, "0x4000000", overwrite: false);
         }
 
         throw new CommandException(ExitCode.Machine, $"Could not start {program}: {ReplaceProcess(program, [StartedByBft, .. args])}.");

@@ -16,6 +16,7 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
     private readonly HashSet<long> _early = []; // done before a lower number; bound: the jobs that are published
     private readonly Lock _lock = new();
     private readonly byte[] _payload = new byte[payloads.Size];
+    private bool[] _hasWorked = []; // for each of the present workers
     private long _sent;
     private long _done;
     private long _firstOpen;
@@ -25,12 +26,10 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
     private long Done => Interlocked.Read(ref _done);
 
     /// <summary>Returns the jobs per second that workers with empty handlers acknowledge while the publisher keeps them supplied.</summary>
-    public Task<double> RateAsync(int workers, TimeSpan warmUp, TimeSpan time, CancellationToken cancellationToken)
-    {
-        bool[] hasWorked = new bool[workers];
-        return WithWorkersAsync(workers, areJobsUneven: false, WorkAsync, async token =>
+    public Task<double> RateAsync(int workers, TimeSpan warmUp, TimeSpan time, CancellationToken cancellationToken) =>
+        WithWorkersAsync(workers, areJobsUneven: false, _ => Task.CompletedTask, async token =>
         {
-            await UntilAllWorkAsync(hasWorked, async () =>
+            await UntilAllWorkAsync(async () =>
             {
                 await PublishAsync(workers, token);
                 await WhenOpenAsync(0, token);
@@ -45,21 +44,13 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
             return rate;
         }, cancellationToken);
 
-        Task WorkAsync(int worker, long job)
-        {
-            hasWorked[worker] = true;
-            return Task.CompletedTask;
-        }
-    }
-
     /// <summary>Returns the seconds from publishing jobs of these lengths until three idle workers have done them all.</summary>
     public Task<double> FinishAsync(IReadOnlyList<TimeSpan> lengths, CancellationToken cancellationToken)
     {
         long first = long.MaxValue;
-        bool[] hasWorked = new bool[Workers];
         return WithWorkersAsync(Workers, areJobsUneven: true, WorkAsync, async token =>
         {
-            await UntilAllWorkAsync(hasWorked, async () =>
+            await UntilAllWorkAsync(async () =>
             {
                 await PublishAsync(4 * Workers, token);
                 await WhenOpenAsync(0, token);
@@ -71,9 +62,8 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
             return (_lastDoneAt - begun) / 1e9;
         }, cancellationToken);
 
-        Task WorkAsync(int worker, long job)
+        Task WorkAsync(long job)
         {
-            hasWorked[worker] = true;
             long index = job - Volatile.Read(ref first);
             return Task.Delay(index >= 0 ? lengths[(int)index] : TimeSpan.FromMilliseconds(20), Monotonic.Time, CancellationToken.None);
         }
@@ -83,10 +73,9 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
     public Task<(double PerSecond, double CpuMs)> CrowdAsync(
         int workers, TimeSpan warmUp, TimeSpan time, Func<double> cpuSeconds, CancellationToken cancellationToken)
     {
-        bool[] hasWorked = new bool[workers];
         return WithWorkersAsync(workers, areJobsUneven: true, WorkAsync, async token =>
         {
-            await UntilAllWorkAsync(hasWorked, () => KeepBusyAsync(TimeSpan.FromSeconds(1), token));
+            await UntilAllWorkAsync(() => KeepBusyAsync(TimeSpan.FromSeconds(1), token));
             await KeepBusyAsync(warmUp, token);
             long before = Done;
             double cpu = cpuSeconds();
@@ -98,11 +87,7 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
             return result;
         }, cancellationToken);
 
-        Task WorkAsync(int worker, long job)
-        {
-            hasWorked[worker] = true;
-            return Task.Delay(TimeSpan.FromSeconds(1), Monotonic.Time, CancellationToken.None);
-        }
+        static Task WorkAsync(long job) => Task.Delay(TimeSpan.FromSeconds(1), Monotonic.Time, CancellationToken.None);
 
         async Task KeepBusyAsync(TimeSpan length, CancellationToken token)
         {
@@ -114,20 +99,21 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
     }
 
     /// <summary>A worker that has done a job has joined, so the time to connect is not measured.</summary>
-    private static async Task UntilAllWorkAsync(bool[] hasWorked, Func<Task> supply)
+    private async Task UntilAllWorkAsync(Func<Task> supply)
     {
-        for (long begun = Monotonic.Now; hasWorked.Contains(false); await supply())
+        for (long begun = Monotonic.Now; _hasWorked.Contains(false); await supply())
         {
             if (Monotonic.Since(begun) > 3 * StallMax)
             {
-                throw new LoadFailedException($"After three minutes, {hasWorked.Count(false)} of {hasWorked.Length} workers have had no job.");
+                throw new LoadFailedException($"After three minutes, {_hasWorked.Count(false)} of {_hasWorked.Length} workers have had no job.");
             }
         }
     }
 
     private async Task<T> WithWorkersAsync<T>(
-        int count, bool areJobsUneven, Func<int, long, Task> work, Func<CancellationToken, Task<T>> measure, CancellationToken cancellationToken)
+        int count, bool areJobsUneven, Func<long, Task> work, Func<CancellationToken, Task<T>> measure, CancellationToken cancellationToken)
     {
+        _hasWorked = new bool[count];
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task[] workers = [.. Enumerable.Range(0, count).Select(worker =>
             Task.Run(() => queue.WorkAsync(worker, areJobsUneven, job => HandleAsync(worker, job), stop.Token), stop.Token))];
@@ -152,7 +138,8 @@ internal sealed class JobRun(IJobQueue queue, Payloads payloads)
                 return;
             }
 
-            await work(worker, number);
+            _hasWorked[worker] = true;
+            await work(number);
             OnDone(number);
         }
     }
