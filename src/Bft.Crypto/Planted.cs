@@ -255,6 +255,8 @@ public static class Planted
         new("group-leader-tells-everybody", "a leader answers all workers after each record"),
         new("group-deletion-frees-key", "a leader finishes a job that retention has deleted, although a worker is running it"),
         new("group-key-unguarded", "a job is assigned while a job with its key from another stream runs elsewhere"),
+        new("group-delayed-job-comes-early", "a delayed job takes the place in its key's order at which it was published"),
+        new("group-delayed-job-comes-late", "a delayed job waits for the topic's end, although later jobs with its key are read"),
         new("group-repeats-overrun", "a job comes again while its handler is still overrunning"),
         new("group-late-success-fails", "a handler that succeeds after its time counts as failed"),
         new("group-delay-unsaved", "records leave out the delay after a failure"),

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Text;
 using Bft.Client;
 using Bft.Protocol.Bodies;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Bft.Messaging.Tests;
 
@@ -125,6 +126,31 @@ public sealed class QueueTests : ClusterTest
 
         await channel.WriteAsync(Text("b"), Limit);
         Assert.Equal("b", (await NextAsync(consumer)).GetText());
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Q5_a_worker_that_starts_late_runs_delayed_jobs_where_they_became_due(bool isGroup)
+    {
+        FakeTimeProvider time = new(DateTimeOffset.UtcNow.AddDays(-1));
+        await using MessageBus shop = Cluster.Connect("alice").CreateBus(new BusOptions { Time = time });
+        SendOptions offer = new() { Key = "offer" };
+        await shop.PublishAsync("jobs", Text("archive"), offer with { DeliverAfter = TimeSpan.FromHours(5) });
+        await shop.PublishAsync("jobs", Text("expire"), offer with { DeliverAfter = TimeSpan.FromHours(1) });
+        await shop.PublishAsync("jobs", Text("accept in time"), offer);
+        time.Advance(TimeSpan.FromHours(2));
+        await shop.PublishAsync("jobs", Text("accept too late"), offer);
+
+        await using Consumer consumer = await Cluster.CreateBus("bob")
+            .OpenConsumerAsync("jobs", isGroup ? Workers : new ConsumeOptions { Name = "alone" });
+
+        foreach (string expected in (string[])["accept in time", "expire", "accept too late", "archive"])
+        {
+            Job job = await NextAsync(consumer);
+            Assert.Equal(expected, job.GetText());
+            await job.AckAsync();
+        }
     }
 
     [Fact]

@@ -7,6 +7,7 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
 {
     private readonly int[] _next = new int[topic.Streams.Count];
     private (IReadOnlyList<WantedJob> Jobs, long DueMs) _fetch = ([], 0);
+    private (long? WantedAtMs, long FoundAtMs) _end;
     private int _reading;
     private int _fetching;
 
@@ -21,6 +22,11 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
         if (_reading != intake.Reading)
         {
             _reading = intake.Reading;
+            if (_end.WantedAtMs != intake.EndWantedAtMs)
+            {
+                _end = (intake.EndWantedAtMs, run.NowMs);
+            }
+
             for (int s = 0; s < _next.Length; s++)
             {
                 _next[s] = JobTopic.IndexOf(topic.Streams[s], intake.PositionIn(topic.Streams[s][0].Facts.Id.Stream));
@@ -38,8 +44,16 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
             Read((first + i) % _next.Length, upToMs);
         }
 
+        if (_end.WantedAtMs is not null && Enumerable.Range(0, _next.Length).All(HasReachedEnd))
+        {
+            _end = default;
+            intake.OnEndReached();
+        }
+
         Fetch();
     }
+
+    private bool HasReachedEnd(int s) => _next[s] == topic.Streams[s].Count || topic.Streams[s][_next[s]].PublishedAtMs > _end.FoundAtMs;
 
     private JobFacts FactsOf(GroupJob job) => run.Mistake == HostMistake.IgnoresKeys ? job.Facts with { Key = 0 } : job.Facts;
 
@@ -78,7 +92,7 @@ internal sealed class JobFeed(GroupRun run, JobIntake intake, JobTopic topic)
         else
         {
             EarlierCopy? earlier = job.EarlierCopy is { } copy ? new EarlierCopy(copy.Facts.Id, copy.LatestDueMs) : null;
-            intake.OnRead(FactsOf(job), job, earlier);
+            intake.OnRead(FactsOf(job), job, earlier, GroupPlan.EpochMs + job.PublishedAtMs);
         }
     }
 

@@ -36,7 +36,8 @@ internal static class JobDecoder
             key,
             Bytes: OverheadBytes + bytes,
             EndsBatch: delivery.Position == delivery.Batch.Count - 1,
-            message.IsLarge);
+            message.IsLarge,
+            IsOrdered: delivery.Batch.OrderPosition is not null);
         return (facts, new JobContent(message, proof));
     }
 }

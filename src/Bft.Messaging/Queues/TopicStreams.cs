@@ -28,8 +28,8 @@ internal sealed class TopicStreams(BftClient client, Topic topic)
     public static Task<Cursor> HeadAsync(BftClient client, Topic topic, CancellationToken cancellationToken) =>
         client.UntilAnsweredAsync(token => client.GetHeadAsync(topic, token), cancellationToken);
 
-    /// <summary>Asks the witnesses for all streams. Returns whether there is one.</summary>
-    public async Task<bool> RefreshAsync(CancellationToken cancellationToken)
+    /// <summary>Asks the witnesses for all streams, and returns their ends.</summary>
+    public async Task<Cursor> RefreshAsync(CancellationToken cancellationToken)
     {
         Cursor head = await HeadAsync(client, topic, cancellationToken).ConfigureAwait(false);
         foreach ((StreamId stream, CursorPosition end) in head.Positions)
@@ -37,7 +37,7 @@ internal sealed class TopicStreams(BftClient client, Topic topic)
             Note(stream, end.Next);
         }
 
-        return head.Positions.Count > 0;
+        return head;
     }
 
     public void Note(StreamId stream, Sequence end)

@@ -112,6 +112,64 @@ public sealed class LeaderTests
     }
 
     [Fact]
+    public void Q5_a_delayed_job_does_not_pass_a_failed_one_under_a_new_leader()
+    {
+        MemoryGroup group = new();
+        Worker worker = group.Hire();
+        JobFacts delayed = JobIn(stream: 1, batch: 0) with { Key = 7, DueMs = 1000 };
+        JobFacts failing = JobIn(stream: 1, batch: 1) with { Key = 7 };
+        MemoryGroup.Host first = group.Elect();
+        Read(first, delayed, failing);
+        group.Run(first, 0, worker);
+        worker.Fail(worker.TryTake()!, "", delayMs: 60_000);
+        group.Run(first, 0, worker);
+
+        MemoryGroup.Host second = group.Elect();
+        group.Run(second, TakeOverMs, worker);
+        Read(second, delayed);
+        group.Run(second, 1000, worker);
+        Read(second, failing);
+        second.Leader.Intake.OnEndReached();
+        Assert.Equal(0, Work(group, second, worker));
+
+        group.Run(second, 60_000, worker);
+        JobDelivery again = worker.TryTake()!;
+        Assert.Equal(2, again.Number);
+        worker.Ack(again);
+        Assert.Equal(1, Work(group, second, worker));
+    }
+
+    [Theory]
+    [InlineData(false, 2)]
+    [InlineData(true, 1)]
+    public void Q5_another_senders_job_shows_a_delayed_jobs_place_only_in_an_order(bool isOrdered, int firstStream)
+    {
+        MemoryGroup group = new() { Settings = MemoryGroup.Usual with { SenderOf = stream => $"{stream}" } };
+        MemoryGroup.Host host = group.Elect();
+        Worker worker = group.Hire();
+        group.Pass(2000);
+
+        Read(host, JobIn(stream: 1, batch: 0) with { Key = 7, DueMs = 1000, IsOrdered = isOrdered });
+        host.Leader.Intake.OnRead(JobIn(stream: 2, batch: 0) with { Key = 7, IsOrdered = isOrdered }, "job", sentMs: 1500);
+        group.Run(host, 0, worker);
+
+        Assert.Equal(JobIn(firstStream, batch: 0).Id, worker.TryTake()!.Id);
+    }
+
+    [Fact]
+    public void Q5_delayed_jobs_that_fill_a_share_of_an_ordered_topic_do_not_wait_for_its_end()
+    {
+        MemoryGroup group = new() { Settings = MemoryGroup.Usual with { OpenMax = 1 } };
+        MemoryGroup.Host host = group.Elect();
+        group.Pass(1000);
+        Read(host, JobIn(stream: 1, batch: 0) with { Key = 7, DueMs = 1000 });
+
+        Assert.False(host.Leader.Intake.TryPass(JobIn(stream: 1, batch: 1).Id.Range(endsBatch: true), subject: "", isOrdered: true));
+
+        Assert.Equal(1, Work(group, host, group.Hire()));
+    }
+
+    [Fact]
     public void A_job_that_must_run_alone_holds_up_only_one_busy_worker()
     {
         MemoryGroup group = new() { Settings = MemoryGroup.Usual with { MaxDeliver = 1 } };

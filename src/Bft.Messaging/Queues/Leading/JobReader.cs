@@ -15,14 +15,21 @@ internal sealed class JobReader(
     private readonly SubjectFilter? _subjects = consuming.Subjects is { } patterns ? new(patterns) : null;
     private DuplicateJobs? _duplicates;
     private int _duplicatesSince; // the intake's count of beginnings, when the ids were first collected
+    private (long WantedAtMs, Cursor At)? _end; // the one that the intake waits for
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         await shared.UntilAsync(leader => leader.Intake.Reading > 0, cancellationToken).ConfigureAwait(false);
         while (true)
         {
+            (int reading, long? endWantedAtMs) = shared.Use(leader => (leader.Intake.Reading, leader.Intake.EndWantedAtMs));
+            if (endWantedAtMs != _end?.WantedAtMs)
+            {
+                _end = endWantedAtMs is { } atMs ? (atMs, await streams.RefreshAsync(cancellationToken).ConfigureAwait(false)) : null;
+            }
+
             Cursor start = new(streams.Topic), ends = streams.Ends();
-            int reading = shared.Use(leader =>
+            shared.Change(leader =>
             {
                 foreach (StreamId stream in ends.Positions.Keys)
                 {
@@ -36,8 +43,6 @@ internal sealed class JobReader(
                     _duplicatesSince = leader.Intake.Fetching;
                     _duplicates = new DuplicateJobs(bus, streams, leader.Intake.DuplicateWindow, _subjects);
                 }
-
-                return leader.Intake.Reading;
             });
 
             using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -60,13 +65,17 @@ internal sealed class JobReader(
             await _duplicates.ReadBackAsync(starts, cancellationToken).ConfigureAwait(false);
         }
 
-        SubscriptionOptions options = new() { StartAt = start, QueueBytesMax = QueueBytesMax };
+        SubscriptionOptions options = new() { StartAt = start, KnownEnd = _end?.At, QueueBytesMax = QueueBytesMax };
         await foreach (TopicEvent next in bus.Client.ReadAsync(streams.Topic, options, cancellationToken).ConfigureAwait(false))
         {
             if (next.Purge is { } purge)
             {
                 streams.OnPurged(purge);
                 _duplicates?.OnPurged(purge);
+            }
+            else if (next.IsKnownEndReached)
+            {
+                OnEndReached(reading);
             }
             else if (next.Batch is not { } batch)
             {
@@ -90,6 +99,14 @@ internal sealed class JobReader(
             }
         }
     }
+
+    private void OnEndReached(int reading) => shared.Change(leader =>
+    {
+        if (leader.Intake.Reading == reading)
+        {
+            leader.Intake.OnEndReached();
+        }
+    });
 
     private static async Task RunBothAsync(Task one, Task other, CancellationTokenSource over)
     {
@@ -205,7 +222,7 @@ internal sealed class JobReader(
 
             if (job is (JobFacts facts, var content))
             {
-                leader.Intake.OnRead(facts, content, earlier);
+                leader.Intake.OnRead(facts, content, earlier, content.Message.Envelope.Time?.ToUnixTimeMilliseconds() ?? 0);
             }
             else if (transfer is not null && isPart)
             {

@@ -104,7 +104,7 @@ internal sealed class RecordExchange(MessageBus bus, TopicStreams jobs, IProgres
         using CancellationTokenSource limit = bus.Client.Time.StartTimeout(store is GroupTopic ? Timeout.InfiniteTimeSpan : StreamsTimeout, cancellationToken);
         try
         {
-            return await jobs.RefreshAsync(limit.Token).ConfigureAwait(false);
+            return (await jobs.RefreshAsync(limit.Token).ConfigureAwait(false)).Positions.Count > 0;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

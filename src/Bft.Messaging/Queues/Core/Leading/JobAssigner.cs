@@ -93,6 +93,7 @@ internal sealed class JobAssigner(
         : jobs.Ready.Min;
 
     /// <summary>Adds the next jobs of each key, so that one key's jobs need not wait for a record each.</summary>
+    /// <remarks>A delayed job waits for its turn, because the next leader takes its mark as a sign that it was the first.</remarks>
     private void AssignSuccessors(List<(OpenJob Job, Assignment Assignment)> last)
     {
         while (last.Count > 0)
@@ -100,7 +101,7 @@ internal sealed class JobAssigner(
             List<(OpenJob, Assignment)> next = [];
             foreach ((OpenJob before, Assignment assignment) in last)
             {
-                if (before.InQueue!.Next?.Value is { Stage: Stage.Blocked, Facts.IsLarge: false } job && !IsSuspect(job)
+                if (before.InQueue!.Next?.Value is { Stage: Stage.Blocked, Facts: { IsLarge: false, DueMs: 0 } } job && !IsSuspect(job)
                     && jobs.Copies.EarlierOf(job.Id) is null && jobs.NeededBytes < settings.ShareBytes
                     && HasRoom(assignment.Worker, isInAdvance: true))
                 {

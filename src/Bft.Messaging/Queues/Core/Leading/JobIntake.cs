@@ -42,6 +42,9 @@ internal sealed class JobIntake(
     /// <summary>The window with which the host must look for duplicates in this reading.</summary>
     public int DuplicateWindow { get; private set; }
 
+    /// <summary>If it is set, the host finds the topic's end before this reading, and calls <see cref="OnEndReached"/> there.</summary>
+    public long? EndWantedAtMs => jobs.Due.EndWantedAtMs;
+
     public HeldParts Parts { get; } = new(progress, changes);
 
     public JobSubjects Subjects { get; } = new(settings.Subjects, changes);
@@ -88,6 +91,30 @@ internal sealed class JobIntake(
             {
                 _deletedAtWorkers.Remove(id);
             }
+        }
+    }
+
+    /// <summary>Asks for the topic's end if delayed jobs wait for their places.</summary>
+    public void ReviewDueJobs()
+    {
+        if (Gap is null && jobs.Due.TryWantEnd(PauseMs))
+        {
+            Reading++;
+        }
+
+        // Those jobs may be what fills the share.
+        if (AwaitsShare)
+        {
+            OnEndReached();
+        }
+    }
+
+    public void OnEndReached()
+    {
+        if (EndWantedAtMs is { } wantedAtMs)
+        {
+            jobs.Due.EndWantedAtMs = null;
+            jobs.OnReadUpTo(wantedAtMs);
         }
     }
 
@@ -163,8 +190,10 @@ internal sealed class JobIntake(
     /// <param name="job">The next job of a stream.</param>
     /// <param name="content">Its content.</param>
     /// <param name="earlier">The last earlier job of its publisher with the same id and payload, if the host knows one.</param>
-    public void OnRead(JobFacts job, object content, EarlierCopy? earlier = null)
+    /// <param name="sentMs">When it was sent, by its sender's clock, or 0 if it does not say.</param>
+    public void OnRead(JobFacts job, object content, EarlierCopy? earlier = null, long sentMs = 0)
     {
+        jobs.OnReadUpTo(job, sentMs);
         if (IsAhead(job.Id))
         {
             jobs.Forget(job.Id);

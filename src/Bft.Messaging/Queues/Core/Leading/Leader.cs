@@ -148,7 +148,8 @@ internal sealed class Leader : IProgressListener
     private bool NeedsLease =>
         _progress.Claimed.Count > 0 || Workers.AreWaiting || _isStopping || (MayAssign && _jobs.Ready.Count > 0 && Workers.HasHungry);
 
-    private bool IsBusy => NeedsLease || Term.Phase != TermPhase.Leading || !_isWhole || Intake.PausedSender is not null;
+    private bool IsBusy =>
+        NeedsLease || Term.Phase != TermPhase.Leading || !_isWhole || Intake.PausedSender is not null || !_jobs.Due.IsEmpty;
 
     /// <summary>A snapshot covers its own stream, where the journal's last process may have left a record that is still unread.</summary>
     private bool MaySnapshot => _log.IsWhole(_subject) && Term.IsClaimed;
@@ -453,6 +454,8 @@ internal sealed class Leader : IProgressListener
         {
             Workers.ReleaseUnsent(only: Intake.IsLost);
         }
+
+        Intake.ReviewDueJobs();
     }
 
     private bool HasOwnNews()

@@ -9,8 +9,10 @@ namespace Bft.Messaging;
 /// <param name="Bytes">The size of its content in memory.</param>
 /// <param name="EndsBatch">Whether it is the last message of its batch.</param>
 /// <param name="IsLarge">Whether it is a large message, whose parts only its worker collects.</param>
+/// <param name="IsOrdered">Whether it has a position in its topic's order.</param>
 [StructLayout(LayoutKind.Sequential, Pack = 4)]
-internal readonly record struct JobFacts(JobId Id, long DueMs, ulong Key, int Bytes, bool EndsBatch, bool IsLarge = false);
+internal readonly record struct JobFacts(
+    JobId Id, long DueMs, ulong Key, int Bytes, bool EndsBatch, bool IsLarge = false, bool IsOrdered = false);
 
 /// <summary>A job that a leader has read and that is not finished. Only the queue changes it.</summary>
 /// <param name="facts">What was read.</param>
@@ -18,6 +20,11 @@ internal readonly record struct JobFacts(JobId Id, long DueMs, ulong Key, int By
 /// <param name="share">The share against which it counts.</param>
 internal sealed class OpenJob(JobFacts facts, long order, JobShare share)
 {
+    public static Comparer<OpenJob> ByOrder { get; } = Comparer<OpenJob>.Create((left, right) => left.Order.CompareTo(right.Order));
+
+    public static Comparer<OpenJob> ByTime { get; } = Comparer<OpenJob>.Create((left, right) =>
+        left.TimeMs != right.TimeMs ? left.TimeMs.CompareTo(right.TimeMs) : left.Order.CompareTo(right.Order));
+
     public JobShare Share => share;
 
     public JobFacts Facts => facts;
@@ -37,7 +44,7 @@ internal sealed class OpenJob(JobFacts facts, long order, JobShare share)
     /// <summary>Whether it is about to be handed out, or to become a dead letter.</summary>
     public bool NeedsContent { get; set; }
 
-    /// <summary>Whether its sender's delay is over, so that it has its place among the jobs with its key.</summary>
+    /// <summary>Whether its sender's delay is over, and it has its place among the jobs with its key.</summary>
     public bool HasEntered { get; set; }
 
     public bool IsFinished { get; set; }
@@ -65,4 +72,10 @@ internal sealed class KeyQueue
 
     /// <summary>How many of them are held by a worker.</summary>
     public int Taken { get; set; }
+}
+
+/// <summary>Publishers choose the keys, so a table's hash is seeded for each process.</summary>
+internal readonly record struct KeyHash(ulong Key)
+{
+    public override int GetHashCode() => unchecked(HashCode.Combine((int)Key, (int)(Key >> 32)));
 }

@@ -7,15 +7,11 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     /// <summary>A delayed job becomes an open one this early, so that its content can be fetched with that of others.</summary>
     private const long SoonMs = 5000;
 
-    private static readonly Comparer<OpenJob> ByOrder = Comparer<OpenJob>.Create((left, right) => left.Order.CompareTo(right.Order));
-    private static readonly Comparer<OpenJob> ByTime = Comparer<OpenJob>.Create((left, right) =>
-        left.TimeMs != right.TimeMs ? left.TimeMs.CompareTo(right.TimeMs) : left.Order.CompareTo(right.Order));
-
     private readonly JobMap<OpenJob> _jobs = new(); // bound: the shares, and the held jobs beyond them
     private readonly Dictionary<KeyHash, KeyQueue> _keys = []; // bound: the same
-    private readonly SortedSet<OpenJob> _ready = new(ByOrder); // bound: the same
-    private readonly SortedSet<OpenJob> _delayed = new(ByTime); // bound: the same
-    private readonly SortedSet<OpenJob> _unfetched = new(ByOrder); // needed ones without content; bound: the same
+    private readonly SortedSet<OpenJob> _ready = new(OpenJob.ByOrder); // bound: the same
+    private readonly SortedSet<OpenJob> _delayed = new(OpenJob.ByTime); // bound: the same
+    private readonly SortedSet<OpenJob> _unfetched = new(OpenJob.ByOrder); // needed ones without content; bound: the same
     private readonly ContentCache _cache = new(settings.CacheBytesMax);
     private long _order;
 
@@ -39,6 +35,8 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     public JobShares Shares { get; } = new(settings);
 
     public JobCopies Copies { get; } = new(progress);
+
+    public DueJobs Due { get; } = new(clock);
 
     /// <summary>A delayed job is opened early only while there is much room.</summary>
     private long OpenByMs => clock.WallMs + (Shares.Open < settings.OpenMax / 2 ? SoonMs : 0);
@@ -81,6 +79,27 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
             Shares.CountOpen(share, +1);
             AwaitEarlierCopy(job);
             Update(job);
+        }
+    }
+
+    /// <summary>The reading has come to this job, which was sent at that time.</summary>
+    public void OnReadUpTo(JobFacts job, long sentMs)
+    {
+#if PLANTED
+        sentMs = Crypto.Planted.Is("group-delayed-job-comes-late") ? 0 : sentMs;
+#endif
+        while (!Due.IsEmpty && Due.FirstBefore(job, Shares.Of(job.Id.Stream)) is { } first && first.TimeMs <= sentMs)
+        {
+            Update(first, hasPlace: true);
+        }
+    }
+
+    /// <summary>The reading has passed all that was sent by that time.</summary>
+    public void OnReadUpTo(long sentMs)
+    {
+        foreach (OpenJob job in Due.DueBy(sentMs))
+        {
+            Update(job, hasPlace: true);
         }
     }
 
@@ -184,7 +203,7 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     }
 
     /// <summary>Moves a job to the stage that it now has, and then the first job with its key.</summary>
-    private void Update(OpenJob job, bool goesLast = false)
+    private void Update(OpenJob job, bool goesLast = false, bool hasPlace = false)
     {
         if (job.Stage == Stage.Gone)
         {
@@ -193,7 +212,7 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
 
         Stage before = job.Stage;
         Count(job, -1);
-        if (!job.HasEntered && (job.Facts.DueMs <= clock.WallMs || job.Mark is not { Count: 0, Version: 0 }))
+        if (!job.HasEntered && (hasPlace || MayEnter(job)))
         {
             Enter(job);
         }
@@ -218,6 +237,16 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
         }
     }
 
+    /// <summary>A delayed job is marked only as the first of its key, so a marked one need not wait for its place.</summary>
+    private bool MayEnter(OpenJob job)
+    {
+        bool needsPlace = job.Facts is { DueMs: > 0, Key: not 0 };
+#if PLANTED
+        needsPlace &= !Crypto.Planted.Is("group-delayed-job-comes-early");
+#endif
+        return job.Mark is not { Count: 0, Version: 0 } || (job.Facts.DueMs <= clock.WallMs && !needsPlace);
+    }
+
     private Stage StageOf(OpenJob job)
     {
         bool isNext = job.Queue is null || (job.Queue.Taken == 0 && job.InQueue!.Previous is null);
@@ -226,7 +255,8 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
 #endif
         return job.IsFinished ? Stage.Gone
             : job.Mark.Holder != 0 ? (job.NeedsContent ? Stage.Needed : Stage.Held)
-            : !job.HasEntered || job.Mark.DueMs > clock.WallMs ? Stage.Delayed
+            : !job.HasEntered ? (job.Facts.DueMs > clock.WallMs ? Stage.Delayed : Stage.Due)
+            : job.Mark.DueMs > clock.WallMs ? Stage.Delayed
             : isNext && job.EarlierCopy is null ? Stage.Ready
             : Stage.Blocked;
     }
@@ -242,7 +272,15 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     /// <summary>Adds the job to the set and the totals of its stage, or with −1 takes it out.</summary>
     private void Count(OpenJob job, int sign)
     {
-        if (sign > 0)
+        if (job.Stage == Stage.Due && sign > 0)
+        {
+            Due.Add(job);
+        }
+        else if (job.Stage == Stage.Due)
+        {
+            Due.Remove(job);
+        }
+        else if (sign > 0)
         {
             SetOf(job)?.Add(job);
         }
@@ -295,11 +333,5 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
             later.EarlierCopy = null;
             Update(later);
         }
-    }
-
-    /// <summary>Publishers choose the keys, so the table's hash is seeded for each process.</summary>
-    private readonly record struct KeyHash(ulong Key)
-    {
-        public override int GetHashCode() => unchecked(HashCode.Combine((int)Key, (int)(Key >> 32)));
     }
 }

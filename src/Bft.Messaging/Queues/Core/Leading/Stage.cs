@@ -9,6 +9,9 @@ internal enum Stage : byte
     /// <summary>It waits for its time.</summary>
     Delayed,
 
+    /// <summary>Its time has come, and it waits for its place in its key's order. See <see cref="DueJobs"/>.</summary>
+    Due,
+
     /// <summary>It could run, and no worker holds it.</summary>
     Ready,
 
