@@ -21,7 +21,7 @@ internal sealed class GroupCheckers
         [
             _noLoss, new KeyOrder(run), _progress, new DurableAcks(run), new MarkedRepeats(run), new NoIdleWorker(run),
             new ExclusiveKeys(run), _overruns, new KeptDelays(run), _silence, new DeliveryCounts(run), new DroppedCopies(run),
-            new TimelyStarts(run), new KeptRuns(run), Leadership,
+            new TimelyStarts(run), new KeptRuns(run), new DelayedPlaces(run), Leadership,
         ];
     }
 
