@@ -25,6 +25,7 @@ public sealed class GroupTests
     [InlineData(2168)]
     [InlineData(1316873)]
     [InlineData(24052106)]
+    [InlineData(25656576)]
     [InlineData(28493037)]
     [InlineData(28493865)]
     [InlineData(29293911)]

@@ -61,7 +61,7 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
         limitMs += Run.Records.Streams.Exists(stream => stream.Floor > 0) ? TakeOverMs : 0;
         foreach (JobStory story in unsaved)
         {
-            bool couldRun = !isExcused && story.IsOpen && IsDue(story) && !IsBehindItsCopy(story)
+            bool couldRun = !isExcused && story.IsOpen && IsDue(story) && !IsBehindItsCopy(story) && !IsBehindItself(story, processes)
                 && !IsBehindItsKey(story, unsaved, processes) && !IsBehindUnknownKey(story, unsaved);
             story.WaitingSinceMs = couldRun ? story.WaitingSinceMs ?? NowMs : null;
             if (NowMs - Math.Max(sinceMs, story.WaitingSinceMs ?? NowMs) > limitMs)
@@ -72,6 +72,10 @@ internal sealed class NoIdleWorker(GroupRun run) : GroupChecker(run, "validity",
     }
 
     private static bool IsBehindItsCopy(JobStory story) => story.Job.EarlierCopy?.StoryIn(story.Generation) is { SavedAtMs: null };
+
+    /// <summary>A reset makes a job new while it may still run.</summary>
+    private static bool IsBehindItself(JobStory story, ProcessLife[] processes) => story.Generation > 0 && Array.Exists(
+        processes, process => process.Calls.Exists(call => call.Story.Job == story.Job && call.Outcome == Outcome.Running));
 
     /// <summary>A new leader cannot read the key of a held job that retention has deleted.</summary>
     private static bool IsBehindUnknownKey(JobStory story, JobStory[] unsaved) => story.Job.Facts.Key != 0 && Array.Exists(
