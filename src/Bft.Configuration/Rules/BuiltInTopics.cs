@@ -57,6 +57,9 @@ internal static class BuiltInTopics
     /// <summary>Tells whether clients of every organisation can fill a topic without its owner's consent.</summary>
     public static bool IsMail(string topic) => Split(topic) is (Inbox or Reply, _);
 
+    /// <summary>Tells whether a topic holds a group's or a gateway's state.</summary>
+    public static bool IsState(string topic) => Split(topic) is (Progress or Gateway, _);
+
     /// <summary>Tells whether a topic holds what a group or gateway must write in order to finish messages.</summary>
     public static bool IsOfConsumer(string topic) => Split(topic) is (Progress or Dead or Gateway or GatewayStatus or Parked, _);
 

@@ -81,7 +81,7 @@ internal sealed class TopicRules(ClusterRules cluster, Topic topic)
     public bool IsBuiltInKeys => topic.Name == BuiltInTopics.Keys.Name && ReferenceEquals(Entry, BuiltInTopics.Keys);
 
     /// <summary>Whether it holds a group's or gateway's state, whose retention deletes only what a snapshot has replaced.</summary>
-    public bool IsState => BuiltInTopics.Split(topic.Name) is (BuiltInTopics.Progress or BuiltInTopics.Gateway, _);
+    public bool IsState => BuiltInTopics.IsState(topic.Name);
 
     /// <summary>What the policy alone says about keeping messages, or null if there is none.</summary>
     public RetentionTerms? ListedRetention => Policy is { } policy

@@ -90,7 +90,7 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
         Admission admission = new(this, quota, cost) { Shared = together is null ? null : shared };
         lock (_lock)
         {
-            bound.OnAsked(publisher, NowMicroseconds(time));
+            bound.OnAsked(publisher, RateLimiter.NowMicroseconds(time));
             int weight = client?.Weight ?? 1;
             long charged = cost.By(unit, isSeldom) * (admission.Shared?.Enter(publisher, weight) ?? 1);
             admission.Permit = _order.Ask(publisher, weight * (together ?? 1), charged, cost.Bytes, admission, after?.Permit);
@@ -127,21 +127,16 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     {
         ClusterFile now = cluster();
         ClientEntry? client = now.ClientOf(publisher);
-        return HasRateLimit(client)
+        return ClientQuota.HasRateLimit(client)
             || now.Directory.Ownership.Named(client?.Organisation) is { MessagesPerSecond: not null } or { BytesPerSecond: not null }
             || now.Sharing is { MessagesPerSecond: not null } or { BytesPerSecond: not null }
             || Throttle is { IsOpen: false } || WaitingCount > 0;
     }
 
-    private static bool HasRateLimit(ClientEntry? client) =>
-        client is { MessagesPerSecond: not null } or { BytesPerSecond: not null };
-
-    private static long NowMicroseconds(TimeProvider clock) => (long)clock.GetElapsedTime(0).TotalMicroseconds;
-
     private void Admit()
     {
         SharingPolicy all = cluster().Sharing;
-        long now = NowMicroseconds(time);
+        long now = RateLimiter.NowMicroseconds(time);
         while (true)
         {
             long wait = Math.Max(_messages.Wait(now), _bytes.Wait(now));
@@ -194,10 +189,10 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
     private void Charge(Admission admission, long bytes)
     {
         ClusterFile now = cluster();
-        admission.ClientQuota.Charge(bytes, now.ClientOf(admission.Permit!.Party));
+        admission.ClientQuota.Charge(admission.Cost, bytes, now.ClientOf(admission.Permit!.Party));
         lock (_lock)
         {
-            _bytes.Take(bytes, now.Sharing.BytesPerSecond, NowMicroseconds(time));
+            _bytes.Take(bytes, now.Sharing.BytesPerSecond, RateLimiter.NowMicroseconds(time));
         }
     }
 
@@ -243,86 +238,6 @@ internal sealed class AdmissionQueue(Func<ClusterFile> cluster, AdmissionBound b
             if (Interlocked.Exchange(ref _isOver, 1) == 0)
             {
                 admissions.End(this);
-            }
-        }
-    }
-
-    /// <summary>
-    /// Enforces one client key's limits on messages and bytes per second, and tracks how often it sends batches.
-    /// </summary>
-#pragma warning disable CA1001 // A semaphore whose wait handle nobody asks for holds nothing.
-    internal sealed class ClientQuota(TimeProvider clock)
-#pragma warning restore CA1001
-    {
-        /// <summary>Batches a second that count by their bytes alone: someone who sends one for each message, and a few hundred bytes in it, takes some hundredths of a processor.</summary>
-        private const int SeldomPerSecond = 200;
-
-        private readonly Lock _lock = new();
-        private readonly SemaphoreSlim _waiters = new(1); // the key's calls are charged one at a time
-        private RateLimiter _messages;
-        private RateLimiter _bytes;
-        private RateLimiter _batches;
-
-        private TimeSpan Debt
-        {
-            get
-            {
-                lock (_lock)
-                {
-                    long now = NowMicroseconds(clock);
-                    return TimeSpan.FromMicroseconds(Math.Max(_messages.Wait(now), _bytes.Wait(now)));
-                }
-            }
-        }
-
-        /// <summary>Waits until what the identity sent before is paid for. So a batch of any size passes, and nothing is charged that did not.</summary>
-        /// <returns>Whether it sends few batches.</returns>
-        public async ValueTask<bool> PayAsync(PublishCost cost, ClientEntry? client, CancellationToken cancellationToken)
-        {
-            if (cost.IsOnCredit || !HasRateLimit(client))
-            {
-                return Take(cost, client);
-            }
-
-            await _waiters.WaitAsync(cancellationToken);
-            try
-            {
-                if (Debt is { Ticks: > 0 } debt)
-                {
-                    await Task.Delay(debt, clock, cancellationToken);
-                }
-
-                return Take(cost, client);
-            }
-            finally
-            {
-                _waiters.Release();
-            }
-        }
-
-        /// <summary>Takes so much more: what is sent next waits for it.</summary>
-        public void Charge(long bytes, ClientEntry? client)
-        {
-            lock (_lock)
-            {
-                _bytes.Take(bytes, client?.BytesPerSecond, NowMicroseconds(clock));
-            }
-        }
-
-        private bool Take(PublishCost cost, ClientEntry? client)
-        {
-            lock (_lock)
-            {
-                long now = NowMicroseconds(clock);
-                _messages.Take(cost.Messages, client?.MessagesPerSecond, now);
-                _bytes.Take(cost.Bytes - cost.Answer, client?.BytesPerSecond, now);
-                bool isSeldom = _batches.Wait(now) == 0;
-                if (isSeldom)
-                {
-                    _batches.Take(1, SeldomPerSecond, now);
-                }
-
-                return isSeldom;
             }
         }
     }

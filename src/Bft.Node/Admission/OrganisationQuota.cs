@@ -8,11 +8,11 @@ namespace Bft.Node;
 /// </summary>
 internal sealed class OrganisationQuota(TimeProvider clock)
 {
-    private readonly AdmissionQueue.ClientQuota _rates = new(clock);
+    private readonly ClientQuota _rates = new(clock);
     private readonly Dictionary<PublicKey, (int Frames, int Weight)> _active = []; // bound: the open calls
     private long _weights;
 
-    /// <inheritdoc cref="AdmissionQueue.ClientQuota.PayAsync"/>
+    /// <inheritdoc cref="ClientQuota.PayAsync"/>
     public ValueTask<bool> PayAsync(PublishCost cost, Organisation limits, CancellationToken cancellationToken) =>
         _rates.PayAsync(
         cost,

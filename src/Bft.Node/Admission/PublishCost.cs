@@ -33,6 +33,9 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
     /// <summary>Whether the frame passes without waiting for the key's rates. It is charged all the same.</summary>
     public bool IsOnCredit { get; init; }
 
+    /// <summary>Whether the frame belongs to a gateway's or a group's state, whose records show that their writer is alive.</summary>
+    public bool IsState { get; init; }
+
     /// <summary>Whether the frame is a batch outside the directory.</summary>
     public bool IsOrdinaryBatch { get; init; }
 
@@ -47,6 +50,7 @@ internal readonly record struct PublishCost(long Bytes, long Messages, long PerB
             SignatureBytes + batch.Statement.Length)
         {
             IsOrdinaryBatch = statement?.Header.Topic != ClusterDirectory.Topic,
+            IsState = statement is not null && BuiltInTopics.IsState(statement.Header.Topic.Name),
         },
         CertifiedFrame { Statements.Count: 0 } handedOver => new PublishCost(SignatureBytes + FrameBytes.Of(handedOver), 0, SignatureBytes + FrameBytes.Of(handedOver)),
         CertifiedFrame certified => new PublishCost(FrameBytes.Of(certified) + (SignatureBytes * (certified.Statements.Count + 1L)), 1),

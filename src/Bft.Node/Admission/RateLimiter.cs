@@ -14,6 +14,8 @@ internal struct RateLimiter
 
     private long _paidAt;
 
+    public static long NowMicroseconds(TimeProvider clock) => (long)clock.GetElapsedTime(0).TotalMicroseconds;
+
     /// <param name="nowMicroseconds">A clock that only rises.</param>
     /// <returns>How long until all that was taken is paid; 0 when it is. Unit: microseconds.</returns>
     public readonly long Wait(long nowMicroseconds) => Math.Max(0, _paidAt - nowMicroseconds);

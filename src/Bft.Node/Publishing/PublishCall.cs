@@ -18,6 +18,7 @@ internal sealed class PublishCall(
     private BatchFrame? _carrier; // its certificate went ahead
     private long _waitingBytes;
     private int _credit;
+    private bool _isState; // as of its last batch
 
     /// <exception cref="RpcException">The client sent what no client should send.</exception>
     public async Task ReadAllAsync(IAsyncStreamReader<IPublishRequest> requests, CancellationToken cancellationToken)
@@ -138,7 +139,12 @@ internal sealed class PublishCall(
         bool isOnCredit = _credit > 0 && cost.Bytes <= CreditBytesMax
             && frame is CertifiedFrame { Statements.Count: 0 } or ClaimFrame { Step: ClaimStep.Release or ClaimStep.Withdraw };
         _credit = isOnCredit ? _credit - 1 : CreditFrames;
-        return cost with { IsOnCredit = isOnCredit };
+        if (frame is BatchFrame)
+        {
+            _isState = cost.IsState;
+        }
+
+        return cost with { IsOnCredit = isOnCredit, IsState = _isState };
     }
 
     private void Take(Asked asked)

@@ -138,6 +138,28 @@ public sealed class AdmissionQueueTests
     }
 
     [Fact]
+    public async Task A_states_records_wait_only_for_each_other_and_the_keys_messages_wait_for_them_too()
+    {
+        StopClock();
+        _cluster = Cluster("bytesPerSecond: 1000", "");
+        PublishCost data = new(5000, 1), state = data with { IsState = true };
+        using CancellationTokenSource over = new();
+        (await EnterAsync(_gate, _keys[0], data)).Dispose();
+        Task<IDisposable> waitingData = EnterAsync(_gate, _keys[0], data, over.Token);
+
+        (await EnterAsync(_gate, _keys[0], state).WaitAsync(Patience)).Dispose();
+        Task<IDisposable> waitingState = EnterAsync(_gate, _keys[0], state, over.Token);
+
+        ClientQuota quota = new(new FakeTimeProvider());
+        ClientEntry client = _cluster.ClientOf(_keys[0])!;
+        await quota.PayAsync(state, client, over.Token);
+        Task behindState = quota.PayAsync(data, client, over.Token).AsTask();
+
+        Assert.DoesNotContain([waitingData, waitingState, behindState], task => task.IsCompleted);
+        await over.CancelAsync();
+    }
+
+    [Fact]
     public async Task A_batch_larger_than_the_rate_passes_and_is_waited_for_and_who_gives_up_waiting_owes_nothing()
     {
         _cluster = Cluster("messagesPerSecond: 1000", "");
