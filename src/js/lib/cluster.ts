@@ -30,7 +30,8 @@ export class Cluster {
 
   /** Takes the texts of cluster.yaml and, if there is one, of committee.bft. */
   static async parse(clusterYaml: string, committeeBft?: string): Promise<Cluster> {
-    check(globalThis.crypto?.subtle, 'unsupported', 'WebCrypto is missing. Load the page over HTTPS or from a file.');
+    check(globalThis.crypto?.subtle, 'unsupported',
+      'WebCrypto is missing. Use Node 26 or later, or load the page over HTTPS or from a file.');
     const settings = readSettings(clusterYaml);
     const { limits, witnesses } = settings;
     const id = await digestOf(

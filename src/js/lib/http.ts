@@ -24,7 +24,10 @@ export function baseUrl(address: string): string {
 export function topicPath(topic: string): string {
   // URLs drop the segments . and .. even if they are escaped.
   check(isTopic(topic) && topic !== '.' && topic !== '..', 'settings', 'The topic is not a valid name.');
-  return encodeURIComponent(topic);
+  // Apache refuses %2F, so slashes stay, unless a URL or a proxy would drop a segment.
+  const segments = topic.split('/');
+  const isPlain = segments.every(segment => !['', '.', '..'].includes(segment));
+  return segments.map(encodeURIComponent).join(isPlain ? '/' : '%2F');
 }
 
 export function positive(value: number | undefined, standard: number, name: string): number {
