@@ -22,6 +22,9 @@ spec:
     type: OnDelete
   {{- else }}
   replicas: 1
+  # Without a type, Kubernetes stores a setting that would forbid the change to a standby.
+  updateStrategy:
+    type: RollingUpdate
   {{- end }}
   serviceName: {{ .Release.Name }}-gateway-pods
   # With the default policy, an upgrade would not replace a gateway that is not ready.
