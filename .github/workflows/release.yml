@@ -29,6 +29,8 @@ jobs:
         with:
           node-version: 26
       - run: ./bft pack
+      - name: Check that the verifier and the offline page are packed
+        run: ls artifacts/bft-verifier-*.tgz artifacts/bft-verify.html
       - name: Run the demo from the archive
         run: |
           tar -xzf artifacts/bft-*.tar.gz -C "$RUNNER_TEMP" --strip-components 1
