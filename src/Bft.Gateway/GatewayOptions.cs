@@ -66,6 +66,9 @@ internal sealed record GatewayOptions
     /// <summary>Whether the start gives up what MQTT sessions hold of topics that are not served, and is not refused.</summary>
     public bool DiscardsUnserved { get; init; }
 
+    /// <summary>The longest time for which an MQTT session outlives its connection. The largest value means for ever.</summary>
+    public uint SessionExpirySeconds { get; init; } = uint.MaxValue;
+
     /// <summary>The TLS certificate of all listeners with its key, followed by its chain. Null means no TLS.</summary>
     public X509Certificate2Collection? Certificates { get; init; }
 

@@ -19,18 +19,14 @@ internal sealed record Limits
 
     /// <summary>What each connection may hold of any shared memory, however much the others have taken.</summary>
     public const int GuaranteedBytes = 32 * KiB;
-    public const int PublishBytes = 64 * MiB;
-
-    /// <summary>The packets and bodies that are being received.</summary>
-    public const int UploadBytes = 128 * MiB;
-
-    /// <summary>The recent messages of all topics, from which event streams that keep up are served.</summary>
-    public const int RecentBytes = 32 * MiB;
 
     public const int UsualIndexBytes = 256 * MiB;
 
     /// <summary>What a message counts for beside its content.</summary>
     public const int MessageOverhead = 256;
+
+    /// <summary>A smaller heap lowers the limits.</summary>
+    public const long UsualHeapBytes = 1536L * MiB;
 
     private const int KiB = 1024;
     private const int MiB = 1024 * KiB;
@@ -60,6 +56,18 @@ internal sealed record Limits
     private bool _isPacketBytesSet;
 
     public static string Names => string.Join(", ", Settings.Select(setting => setting.Name));
+
+    /// <summary>The part of their usual sizes that the buffers get.</summary>
+    public double BufferShare { get; private init; } = 1;
+
+    /// <summary>The messages that wait for their certificates.</summary>
+    public long PublishBytes => Scaled(64 * MiB);
+
+    /// <summary>The packets and bodies that are being received.</summary>
+    public long UploadBytes => Scaled(128 * MiB);
+
+    /// <summary>The recent messages of all topics, from which event streams that keep up are served.</summary>
+    public long RecentBytes => Scaled(32 * MiB);
 
     public int Topics { get; init; } = 10_000;
 
@@ -113,6 +121,24 @@ internal sealed record Limits
 
     /// <summary>The size of a state that leaves MQTT and HTTP clients room for all that these limits allow.</summary>
     public long StateBytes => Math.Max(8 * RetainedBytes, 16 * QueuedBytes);
+
+    /// <summary>Returns the default limits of a process with such a heap.</summary>
+    /// <remarks>A smaller buffer only costs speed. The limits of the state make clients fail, so they stay as high as they can.</remarks>
+    public static Limits For(long heapBytes)
+    {
+        Limits usual = new() { BufferShare = Math.Min(1, (double)heapBytes / UsualHeapBytes) };
+        return usual with
+        {
+            QueuedBytes = usual.Scaled(usual.QueuedBytes),
+            CachedBytes = usual.Scaled(usual.CachedBytes),
+            RetainedBytes = Math.Min(usual.RetainedBytes, heapBytes / 3),
+            IndexBytes = Math.Min(usual.IndexBytes, heapBytes / 3),
+            DeclaredBytes = Math.Min(usual.DeclaredBytes, heapBytes / 3),
+        };
+    }
+
+    /// <summary>Returns what a buffer of this usual size gets.</summary>
+    public long Scaled(long usual) => (long)Math.Ceiling(usual * BufferShare);
 
     /// <summary>Applies a setting such as connections=1000.</summary>
     /// <exception cref="FormatException">The name is unknown, or the value is invalid.</exception>

@@ -12,6 +12,7 @@ using Bft.Configuration;
 using Bft.Gateway;
 using Bft.Node;
 using Bft.Protocol.Model;
+using Bft.ServiceDefaults;
 using Bft.Storage;
 
 namespace Bft.Cli.Gateways;
@@ -74,6 +75,9 @@ internal static class GatewayCommand
         Description = "Serve AMQP queues and HTTP workers although a topic's retention can delete messages that still wait.",
     };
 
+    private static readonly Option<TimeSpan?> SessionExpiry = Options.Time(
+        "--session-expiry", "End an MQTT session with its waiting messages when its client has been away for this long. Default: never.");
+
     private static readonly Option<bool> DiscardUnserved = new("--discard-unserved")
     {
         Description = "Give up the messages that wait for MQTT sessions in topics which this gateway no longer serves.",
@@ -104,7 +108,7 @@ internal static class GatewayCommand
         Takes =
         [
             Options.Cluster, Options.Identity, Mqtt, Http, Amqp, Topics, Root, Public, VirtualHostOption.Option, Users,
-            DashboardCommand.AnyLocalUser, RetentionLoss, DiscardUndelivered, DiscardUnserved,
+            DashboardCommand.AnyLocalUser, RetentionLoss, DiscardUndelivered, DiscardUnserved, SessionExpiry,
             Certificate, Key, NoTls, Origins, Limit, NoPublisher, NoPublisherHeader, Standby, ReplaceState,
             NodeCommand.Metrics, NodeCommand.Format, NodeCommand.Level, NodeCommand.StopWithInput, .. HostOptions.OfClient,
             new Subcommand("password", "Read a password from standard input, and print its hash for the users file.", HashAsync)
@@ -159,6 +163,7 @@ internal static class GatewayCommand
 
         // A relative path would stay with the old folder when the working directory is swapped for a new one.
         string? FullPathOf(Option<string?> option) => session.Get(option) is { } path ? Path.GetFullPath(path) : null;
+        Limits defaults = Limits.For(SystemLimits.Read().HeapBytes);
         GatewayOptions options = new()
         {
             PublicTopics = [.. session.Get(Public).Select(name => name.EndsWith('*') ? connection.Topic(name) : connection.ReadableTopic(name))],
@@ -178,7 +183,7 @@ internal static class GatewayCommand
             UsersPath = FullPathOf(Users),
             CertificatePaths = FullPathOf(Certificate) is { } certificate ? (certificate, FullPathOf(Key)!) : null,
             Reload = reload,
-            Limits = Parsed("--limit: ", () => session.Get(Limit).Aggregate(new Limits(), (limits, text) => limits.With(text))),
+            Limits = Parsed("--limit: ", () => session.Get(Limit).Aggregate(defaults, (limits, text) => limits.With(text))),
             AllowedOrigins = [.. session.Get(Origins).Select(OriginOf)],
             HasPublisherProperty = !session.Get(NoPublisher),
             HasPublisherHeader = !session.Get(NoPublisherHeader),
@@ -186,6 +191,7 @@ internal static class GatewayCommand
             AllowsRetentionLoss = session.Get(RetentionLoss),
             DiscardsUndelivered = session.Get(DiscardUndelivered),
             DiscardsUnserved = session.Get(DiscardUnserved),
+            SessionExpirySeconds = uint.CreateSaturating(Math.Ceiling((session.Get(SessionExpiry) ?? TimeSpan.MaxValue).TotalSeconds)),
             AllowsPlaintext = session.Get(NoTls),
             Collector = HostOptions.CollectorOf(session),
             Log = new StreamWriter(StandardOutput.Open(), bufferSize: 32 * 1024),

@@ -47,6 +47,9 @@ public sealed class Publisher : IPublisher
     /// <remarks>It gives false if the publisher ends or begins a new stream before that. Their fate is then unknown.</remarks>
     public Task<bool> Resumed => _loop.Resumed;
 
+    /// <inheritdoc cref="StallCheck.Cause"/>
+    internal string? WhyWaiting => _loop.StallCheck?.Cause;
+
     /// <summary>Ends when all messages so far are certified or have failed. Nobody counts as told of a failure by it.</summary>
     internal Task Settled => _filler.Last?.Certified ?? Task.CompletedTask;
 

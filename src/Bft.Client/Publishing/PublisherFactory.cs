@@ -38,7 +38,8 @@ internal static class PublisherFactory
 
         void Link(CommitteeView view)
         {
-            loop.StallCheck = new StallCheck(view.Committee, topic, () => client.GetStatusAsync(client.Disposed), client.Notify);
+            loop.StallCheck = new StallCheck(
+                view.Committee, topic, () => LowestRates(client) != (null, null), () => client.GetStatusAsync(client.Disposed), client.Notify);
             loop.Links = [.. view.Connections.Select(connection => new PublisherLink(
                 connection, view.Session, loop, new SendQueue(options.SendQueueBytesMax, memory), client.Notify,
                 witness => client.Notify(new ClockAhead(witness, topic))))];
@@ -48,16 +49,22 @@ internal static class PublisherFactory
     /// <summary>Keeps a batch to about a tenth of a second of the rate limits, because it is paid for before the next one passes.</summary>
     private static (ClusterLimits Limits, PublisherOptions Options) WithinRates(BftClient client, PublisherOptions options)
     {
-        ClusterFile cluster = client.Cluster;
-        ClientEntry? own = cluster.ClientOf(client.Identity);
-        Organisation? home = cluster.Directory.Ownership.Named(own?.Organisation);
-        long messages = TenthOfLowest(own?.MessagesPerSecond, home?.MessagesPerSecond, cluster.Sharing.MessagesPerSecond);
-        long bytes = TenthOfLowest(own?.BytesPerSecond, home?.BytesPerSecond, cluster.Sharing.BytesPerSecond);
-        ClusterLimits limits = cluster.Committee.Limits;
+        (long? messagesPerSecond, long? bytesPerSecond) = LowestRates(client);
+        long messages = (messagesPerSecond ?? long.MaxValue) / 10;
+        long bytes = (bytesPerSecond ?? long.MaxValue) / 10;
+        ClusterLimits limits = client.Cluster.Committee.Limits;
         return (
             limits with { MessageCountMax = (int)Math.Clamp(messages, 1, limits.MessageCountMax) },
             options with { BatchBytesTarget = (int)Math.Min(options.BatchBytesTarget, Math.Max(bytes, BatchBytesMin)) });
     }
 
-    private static long TenthOfLowest(params long?[] rates) => (rates.Min() ?? long.MaxValue) / 10;
+    private static (long? Messages, long? Bytes) LowestRates(BftClient client)
+    {
+        ClusterFile cluster = client.Cluster;
+        ClientEntry? own = cluster.ClientOf(client.Identity);
+        Organisation? home = cluster.Directory.Ownership.Named(own?.Organisation);
+        long?[] messages = [own?.MessagesPerSecond, home?.MessagesPerSecond, cluster.Sharing.MessagesPerSecond];
+        long?[] bytes = [own?.BytesPerSecond, home?.BytesPerSecond, cluster.Sharing.BytesPerSecond];
+        return (messages.Min(), bytes.Min());
+    }
 }

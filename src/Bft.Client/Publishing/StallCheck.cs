@@ -7,7 +7,8 @@ namespace Bft.Client;
 
 /// <summary>Asks the witnesses for their state when a publisher's batches stay uncertified, and reports the cause.</summary>
 /// <remarks>A witness that does not ack sends no refusal (W9), so the publisher would otherwise wait without a word.</remarks>
-internal sealed class StallCheck(Committee committee, Topic topic, Func<Task<WitnessHealth[]>> askStatus, Action<ClientNotice> notify)
+internal sealed class StallCheck(
+    Committee committee, Topic topic, Func<bool> hasRateLimit, Func<Task<WitnessHealth[]>> askStatus, Action<ClientNotice> notify)
 {
     private const long FirstWaitMs = 2000;
     private const long WaitMsMax = 60_000;
@@ -19,6 +20,10 @@ internal sealed class StallCheck(Committee committee, Topic topic, Func<Task<Wit
     private readonly Dictionary<WitnessIndex, (string Text, long AtMs)> _withoutRoom = []; // bound: the committee
     private long? _dueMs;
     private long _waitMs;
+    private volatile string? _cause;
+
+    /// <summary>Says in a short clause why the batches wait, or is null if that is not known. Any thread may ask.</summary>
+    public string? Cause => _cause;
 
     public void OnCertified() => _dueMs = null;
 
@@ -40,6 +45,7 @@ internal sealed class StallCheck(Committee committee, Topic topic, Func<Task<Wit
         else if (_dueMs is null)
         {
             (_waitMs, _dueMs) = (FirstWaitMs, nowMs + FirstWaitMs);
+            _cause = null;
         }
         else if (nowMs >= _dueMs)
         {
@@ -99,6 +105,26 @@ internal sealed class StallCheck(Committee committee, Topic topic, Func<Task<Wit
         return new WitnessesNotAcknowledging(topic, reason, IsLasting: false) { IsOutOfRoom = true };
     }
 
+    private string? CauseOf(WitnessesNotAcknowledging? notice, WitnessHealth[] answers)
+    {
+        if (notice is { IsOutOfRoom: true })
+        {
+            return "the witnesses have no room in the topic, in its owner's share or on their disks";
+        }
+
+        if (answers.Count(answer => answer.Status is not null) < committee.Size.Quorum)
+        {
+            return "no quorum of witnesses answers";
+        }
+
+        if (answers.Count(answer => answer.Status?.State == WitnessState.Serving) < committee.Size.Quorum)
+        {
+            return "too few witnesses are serving";
+        }
+
+        return hasRateLimit() ? "a rate limit applies to this key" : null;
+    }
+
     private async Task CheckAsync(Dictionary<WitnessIndex, string> full, long nowMs)
     {
         Asked fresh = new(nowMs, new Lazy<Task<WitnessHealth[]>>(askStatus));
@@ -106,7 +132,9 @@ internal sealed class StallCheck(Committee committee, Topic topic, Func<Task<Wit
         try
         {
             WitnessHealth[] answers = await asked.Answers.Value.ConfigureAwait(false);
-            if ((Explain(committee.Size, topic, answers) ?? ExplainRoom(full, answers)) is { } notice)
+            WitnessesNotAcknowledging? notice = Explain(committee.Size, topic, answers) ?? ExplainRoom(full, answers);
+            _cause = CauseOf(notice, answers);
+            if (notice is not null)
             {
                 notify(notice);
             }

@@ -41,6 +41,10 @@ internal static partial class GatewayLog
     [LoggerMessage(708, LogLevel.Warning, "Left {Count} further lines about {Subject} out of the log.")]
     public static partial void Omitted(this ILogger log, long count, string subject);
 
+    [LoggerMessage(709, LogLevel.Information,
+        "The memory limit lowers the gateway's buffers to {Percent} % of their usual sizes, which need a heap of {HeapMiB} MiB.")]
+    public static partial void MemoryLimitsLowered(this ILogger log, int percent, long heapMiB);
+
     [LoggerMessage(710, LogLevel.Warning, "Refused the client {Client}: {Reason}")]
     public static partial void Refused(this ILogger log, string client, string reason);
 
@@ -71,6 +75,9 @@ internal static partial class GatewayLog
     [LoggerMessage(718, LogLevel.Error,
         "Topic {Topic} is not read, and neither are other new ones of its pattern. Raise --limit topics.")]
     public static partial void TooManyTopics(this ILogger log, string topic);
+
+    [LoggerMessage(719, LogLevel.Warning, "Ended the offline session {Client}, because {Reason}.")]
+    public static partial void SessionAbandoned(this ILogger log, string client, string reason);
 
     [LoggerMessage(720, LogLevel.Warning, "Topic {Topic} cannot be read yet, so subscriptions to it are refused. Check the witnesses with bft status.")]
     public static partial void TopicNotReady(this ILogger log, string topic);

@@ -14,7 +14,7 @@ internal sealed class Monitoring : IDisposable
 {
     private readonly Lines _refusals = new("refused clients");
     private readonly Lines _losses = new("messages");
-    private readonly Lines _expiries = new("expired messages");
+    private readonly Lines _expiries = new("expired messages and sessions");
     private readonly Lines _gaps = new("deleted messages");
     private readonly Lines _failures = new("reading from the witnesses");
     private readonly Lines _waitingDeadLetters = new("waiting dead letters");
@@ -158,6 +158,8 @@ internal sealed class Monitoring : IDisposable
     public void OnOversized(string name, string client) => Within(_losses)?.Oversized(name, client);
 
     public void OnSessionLost(string client) => Within(_gaps)?.SessionLost(client);
+
+    public void OnSessionAbandoned(string client, string reason) => Within(_expiries)?.SessionAbandoned(client, reason);
 
     public void OnSessionRevoked(string client) => Within(_gaps)?.SessionRevoked(client);
 

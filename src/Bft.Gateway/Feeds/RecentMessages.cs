@@ -77,9 +77,9 @@ internal sealed class RecentMessages
     }
 
     /// <summary>Evicts the oldest messages of all topics.</summary>
-    internal sealed class Budget
+    internal sealed class Budget(long bytesMax)
     {
-        private readonly Queue<(RecentMessages Topic, Node Node, int Bytes)> _oldestFirst = new(); // bound: Limits.RecentBytes
+        private readonly Queue<(RecentMessages Topic, Node Node, int Bytes)> _oldestFirst = new(); // bound: bytesMax
         private long _bytes;
 
         public void Forget(RecentMessages topic)
@@ -109,7 +109,7 @@ internal sealed class RecentMessages
         public void Add(RecentMessages topic, Node node)
         {
             _oldestFirst.Enqueue((topic, node, node.Entry!.Bytes));
-            for (_bytes += node.Entry.Bytes; _bytes > Limits.RecentBytes;)
+            for (_bytes += node.Entry.Bytes; _bytes > bytesMax;)
             {
                 (RecentMessages owner, Node oldest, int bytes) = _oldestFirst.Dequeue();
                 owner.Evict(oldest);

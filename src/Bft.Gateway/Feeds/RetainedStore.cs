@@ -137,7 +137,7 @@ internal sealed class RetainedStore(
         }
 
         // The clients' messages in flight have all found the same room, and each is acknowledged.
-        long inFlight = client.IsOwn(entry.Publisher) ? limits.RetainedBytes + Limits.PublishBytes - _budget.Bytes : 0;
+        long inFlight = client.IsOwn(entry.Publisher) ? limits.RetainedBytes + limits.PublishBytes - _budget.Bytes : 0;
         RetainedMessages<Entry> messages = MessagesOf(entry.Topic);
         messages.BytesMax = messages.NewestBytes + Math.Max(_budget.RoomFor(entry), inFlight);
         if (!messages.Add(delivery, entry))

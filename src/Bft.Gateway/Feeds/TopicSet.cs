@@ -12,7 +12,7 @@ internal sealed class TopicSet(
 {
     private static readonly ValueKind<string[]> ServedKind = new("served", StateJson.Default.StringArray);
 
-    private readonly RecentMessages.Budget _recent = new();
+    private readonly RecentMessages.Budget _recent = new(options.Limits.RecentBytes);
     private readonly Dictionary<Topic, TopicFeed> _feeds = []; // bound: twice the limit on topics
     private readonly Dictionary<string, int> _feedsByPrefix = new(StringComparer.Ordinal); // bound: the patterns
     private readonly HashSet<TopicFeed> _starting = []; // bound: the feeds

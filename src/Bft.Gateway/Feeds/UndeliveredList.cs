@@ -103,6 +103,8 @@ internal sealed class UndeliveredList(StateStore state, int perRecipientMax = 10
         return taken;
     }
 
+    public bool HasFor(string recipient) => _topics.Values.Any(recipients => recipients.ContainsKey(recipient));
+
     public bool HasOverflown(Topic topic) => _overflown.ContainsKey(topic);
 
     /// <summary>Returns false if the topic has messages that are not listed, so that none of it may be reported as done.</summary>

@@ -19,6 +19,8 @@ internal sealed class UndeliveredMessages(
 
     public IReadOnlyCollection<Topic> Topics => _list.Topics;
 
+    public bool HasFor(string recipient) => _list.HasFor(recipient);
+
     public void Load()
     {
         _list.Load();

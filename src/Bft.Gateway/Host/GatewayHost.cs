@@ -44,6 +44,11 @@ internal sealed class GatewayHost
         await using LogQueue lines = new(options.Log, (output, count) => LogTo(output).LogLinesDropped(count));
         using Monitoring monitoring = new(LogTo(lines));
         options.OnLogOpened?.Invoke(monitoring.Log);
+        if (options.Limits.BufferShare < 1)
+        {
+            monitoring.Log.MemoryLimitsLowered((int)(100 * options.Limits.BufferShare), Limits.UsualHeapBytes >> 20);
+        }
+
         if (!await LearnNameAsync(client, options, monitoring, cancellationToken))
         {
             return;

@@ -24,7 +24,8 @@ internal static class RunParts
         parts.AddSingleton<DirectoryWatch>().AddSingleton<IRunLoop>(run => run.GetRequiredService<DirectoryWatch>());
         parts.AddSingleton<IRunLoop, TopicWatch>();
 
-        parts.AddSingleton<TopicWriter>().AddSingleton<OwnPositions>().AddSingleton<Listeners>().AddSingleton<UploadBudget>();
+        parts.AddSingleton<TopicWriter>().AddSingleton<LargeMessageRoom>().AddSingleton<OwnPositions>();
+        parts.AddSingleton<Listeners>().AddSingleton<UploadBudget>();
 
         parts.AddSingleton<GatewayRun>().AddSingleton<Readiness>();
         parts.AddSingleton<IRunLoop, SettingsWatch>().AddSingleton<IRunLoop, Tidying>();

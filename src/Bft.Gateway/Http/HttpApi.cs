@@ -15,14 +15,21 @@ internal sealed class HttpApi(
     ReceiptCheck receipts, IWebSocketServer webSockets, TopicWriter writer, OwnPositions positions, DirectoryWatch directory,
     GatewayOptions options, RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
 {
+    private const string RepeatAdvice = "It may still be delivered, so repeat it with the same Idempotency-Key.";
+
     private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(2);
 
-    public async Task ServeAsync(HttpContext http)
+    public async Task ServeAsync(HttpContext http, bool hasRoom)
     {
         monitoring.OnUsed();
         (http.Response.Headers.CacheControl, http.Response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
         try
         {
+            if (!hasRoom)
+            {
+                throw new Problem(503, "The gateway has too many open requests. Try again, or raise --limit connections.");
+            }
+
             string[] path = (http.Request.Path.Value ?? "").Split('/', 3);
             string route = path.ElementAtOrDefault(1) ?? "";
             string? name = path.ElementAtOrDefault(2)?.Replace("%2F", "/", StringComparison.OrdinalIgnoreCase);
@@ -35,6 +42,8 @@ internal sealed class HttpApi(
 
             if (options.IsOnlyPublic)
             {
+                // Without this header, a page could not tell a misspelt topic from a gateway that is down.
+                http.Response.Headers.AccessControlAllowOrigin = "*";
                 throw new Problem(404, "This gateway serves only /topics/T/proofs and /topics/T/receipts/POSITION of its public topics.");
             }
 
@@ -78,7 +87,7 @@ internal sealed class HttpApi(
         CursorGapException => (410, error.Message),
         TooManyTopicsException => (429, error.Message),
         ReplyTimeoutException => (504, error.Message),
-        OperationCanceledException => (504, "No quorum certified the message in time. It may still be delivered, so repeat it with the same Idempotency-Key."),
+        OperationCanceledException => (504, $"The message was not certified in time. {RepeatAdvice}"),
         BftException or IOException or ObjectDisposedException => (503, error.Message),
         _ => (500, "Internal error. The gateway's log has the details."),
     };
@@ -165,13 +174,25 @@ internal sealed class HttpApi(
             throw new Problem(409, reason);
         }
 
-        PublishedMessage published = await writer.PublishAsync(new(topic, message), wantsReceipt, cancellationToken);
+        PublishedMessage published = await CertifyAsync(new(topic, message), wantsReceipt, cancellationToken);
         MessagePosition at = published.MessagePosition;
         PublishedAnswer answer = new(topic.Name, at.Stream.ToString(), at.Sequence.Value, at.Index, OrderPosition: null, Receipt: null);
         OrderedBatch? placed = wantsPosition ? await WaitForPositionAsync(published.Batch, answer, cancellationToken) : null;
         byte[]? receipt = wantsReceipt ? (placed?.ToReceipt(at.Index) ?? published.ToReceipt()).Encode() : null;
         answer = answer with { OrderPosition = placed?.PositionOf(at.Index).ToString(), Receipt = receipt };
         await http.AnswerAsync(answer, AnswerJson.Default.PublishedAnswer);
+    }
+
+    private async Task<PublishedMessage> CertifyAsync(Publication publication, bool wantsReceipt, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await writer.PublishAsync(publication, wantsReceipt, cancellationToken);
+        }
+        catch (OperationCanceledException) when (writer.WhyWaiting(publication.Topic) is { } cause)
+        {
+            throw new Problem(504, $"The message was not certified in time, because {cause}. {RepeatAdvice}");
+        }
     }
 
     /// <summary>The topic may have been ordered a moment ago.</summary>

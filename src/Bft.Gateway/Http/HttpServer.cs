@@ -3,6 +3,7 @@ using System.Net.Security;
 using Bft.ServiceDefaults;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 
@@ -12,6 +13,10 @@ namespace Bft.Gateway;
 internal sealed class HttpServer(
     HttpApi api, Access access, GatewayOptions options, Limits limits, RunLifetime lifetime, Monitoring monitoring)
 {
+    private const int StreamsPerConnection = 100;
+
+    private int _requests;
+
     /// <exception cref="IOException">The address is taken, or is not this machine's.</exception>
     public async Task<IListener> StartAsync(IPEndPoint address, int connectionsMax)
     {
@@ -38,9 +43,15 @@ internal sealed class HttpServer(
             kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
             kestrel.Limits.MinResponseDataRate = null; // A slow reader is slowed, and not cut off.
             kestrel.Limits.MinRequestBodyDataRate = null; // RequestBodies ends a body that makes no progress.
+
+            // An upload that waits for memory must not use up the window of the others on its connection.
+            kestrel.Limits.Http2.MaxStreamsPerConnection = StreamsPerConnection;
+            kestrel.Limits.Http2.InitialStreamWindowSize = 64 * 1024;
+            kestrel.Limits.Http2.InitialConnectionWindowSize = StreamsPerConnection * 64 * 1024;
             kestrel.Listen(address, listen =>
             {
-                listen.Protocols = HttpProtocols.Http1;
+                // A browser opens only six connections to a host, and speaks HTTP/2 only with TLS.
+                listen.Protocols = access.Certificate is null ? HttpProtocols.Http1 : HttpProtocols.Http1AndHttp2;
                 if (options.PublicTopics.Count > 0)
                 {
                     AddressConnections addresses = new(connectionsMax, limits.PublicPerAddress, monitoring);
@@ -62,8 +73,23 @@ internal sealed class HttpServer(
         BoundedTransport.AddTo<DrainingTransport>(builder.Services, connectionsMax);
         WebApplication server = builder.Build();
         server.UseWebSockets();
-        server.Run(api.ServeAsync);
+        server.Run(http => ServeAsync(http, connectionsMax));
         return server;
+    }
+
+    /// <summary>With HTTP/2, the limit on connections no longer bounds the requests, so it applies to them too.</summary>
+    private async Task ServeAsync(HttpContext http, int requestsMax)
+    {
+        try
+        {
+            // A request of HTTP/1.1 has a connection of its own, although it may begin before the last one there is counted out.
+            bool isWithin = Interlocked.Increment(ref _requests) <= requestsMax;
+            await api.ServeAsync(http, hasRoom: isWithin || !Microsoft.AspNetCore.Http.HttpProtocol.IsHttp2(http.Request.Protocol));
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _requests);
+        }
     }
 
     private sealed class Listener(WebApplication server) : IListener

@@ -22,7 +22,7 @@ internal sealed class Proofs(
     private const int PositionBytes = Digest.Length + sizeof(ulong);
     private static readonly TimeSpan ReceiptTimeout = TimeSpan.FromSeconds(30);
 
-    private readonly ProofRelay _relay = new(client);
+    private readonly ProofRelay _relay = new(client) { Memory = new(options.Limits.Scaled(ProofRelay.UsualMemoryBytes)) };
     private readonly Lazy<PublicReaders> _public = new(() => new(options.Limits)); // Its limiters wake ten times a second.
 
     /// <summary>Returns null for any other route. A served topic whose own name ends in /proofs keeps its event stream.</summary>

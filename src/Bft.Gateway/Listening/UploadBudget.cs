@@ -7,12 +7,13 @@ namespace Bft.Gateway;
 /// Only bytes that have arrived count, so slow senders take little. When the memory is used up, a few uploads at a time
 /// go on, because all might otherwise wait for each other.
 /// </remarks>
-internal sealed class UploadBudget : IDisposable
+internal sealed class UploadBudget(Limits limits) : IDisposable
 {
     private const int BeyondBudget = 16;
 
     private readonly ConcurrencyLimiter _beyond =
-        new(new() { PermitLimit = BeyondBudget, QueueLimit = int.MaxValue }); // bound: the connections
+        new(new() { PermitLimit = (int)limits.Scaled(BeyondBudget), QueueLimit = int.MaxValue }); // bound: the connections
+    private readonly long _bytesMax = limits.UploadBytes;
     private long _bytes;
 
     public void Dispose() => _beyond.Dispose();
@@ -27,7 +28,7 @@ internal sealed class UploadBudget : IDisposable
         public async ValueTask OnReceivedAsync(long bytes, CancellationToken cancellationToken)
         {
             long total = Interlocked.Add(ref budget._bytes, bytes - Interlocked.Exchange(ref _bytes, bytes));
-            if (bytes > Limits.GuaranteedBytes && total > Limits.UploadBytes)
+            if (bytes > Limits.GuaranteedBytes && total > budget._bytesMax)
             {
                 _permit ??= await budget._beyond.AcquireAsync(1, cancellationToken);
             }

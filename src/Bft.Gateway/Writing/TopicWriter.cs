@@ -16,7 +16,7 @@ internal sealed record Publication(Topic Topic, Message Message)
 /// <summary>Publishes for all clients, and sees to it that they can read what they wrote. Thread-safe.</summary>
 internal sealed class TopicWriter(
     BftClient client, TopicSet feeds, TopicSource source, RetainedStore retained, NameMap names, StateLock stateLock,
-    Monitoring monitoring, TimeProvider time) : IAsyncDisposable
+    LargeMessageRoom largeRoom, Limits limits, Monitoring monitoring, TimeProvider time) : IAsyncDisposable
 {
     private const int FailureMs = 10_000;
 
@@ -35,10 +35,10 @@ internal sealed class TopicWriter(
 
     /// <summary>A connection's share shrinks with the free memory, so that some is always left for the others.</summary>
     public long ConnectionShare =>
-        Math.Clamp((Limits.PublishBytes - Volatile.Read(ref _uncertifiedBytes)) / 4, Limits.GuaranteedBytes, Limits.InFlightBytes);
+        Math.Clamp((limits.PublishBytes - Volatile.Read(ref _uncertifiedBytes)) / 4, Limits.GuaranteedBytes, Limits.InFlightBytes);
 
     /// <summary>A large message exceeds any share, so it must wait until the memory of all connections has room.</summary>
-    public bool HasRoomForLarge => Volatile.Read(ref _uncertifiedBytes) < Limits.PublishBytes;
+    public bool HasRoomForLarge => Volatile.Read(ref _uncertifiedBytes) < limits.PublishBytes;
 
     /// <summary>Counts the bytes of all clients that wait for a certificate.</summary>
     public void CountBytes(long change) => Interlocked.Add(ref _uncertifiedBytes, change);
@@ -99,9 +99,25 @@ internal sealed class TopicWriter(
     public Task Prepare(Topic topic) => stateLock.Locked(() => feeds.Open(topic)?.Positioned ?? Task.CompletedTask);
 
     /// <summary>Hands a message to the publisher. Call <see cref="Prepare"/> before, and <see cref="OnCertified"/> after.</summary>
-    public ValueTask<PublishTicket> SendAsync(Publication publication, CancellationToken cancellationToken) => publication.IsLarge
-        ? _publishers.EnqueueLargeAsync(publication.Topic, publication.Message, cancellationToken)
-        : _publishers.EnqueueAsync(publication.Topic, publication.Message, cancellationToken);
+    public async ValueTask<PublishTicket> SendAsync(Publication publication, CancellationToken cancellationToken)
+    {
+        if (publication.IsLarge)
+        {
+            IDisposable? room = await largeRoom.ReserveAsync(publication.Topic, publication.Message.Payload.Length, cancellationToken);
+
+            // Parts that are given up would keep their room, so a message that has begun is finished even if its client leaves.
+            return await SendLargeAsync(publication, room, room is null ? cancellationToken : CancellationToken.None).WaitAsync(cancellationToken);
+        }
+
+        await largeRoom.WhenOpenAsync(publication.Topic, cancellationToken);
+        return await _publishers.EnqueueAsync(publication.Topic, publication.Message, cancellationToken);
+    }
+
+    /// <inheritdoc cref="LargeMessageRoom.BytesMaxIn"/>
+    public long? LargeBytesMaxIn(Topic topic) => largeRoom.BytesMaxIn(topic);
+
+    /// <inheritdoc cref="PublisherPool.WhyWaiting"/>
+    public string? WhyWaiting(Topic topic) => _publishers.WhyWaiting(topic);
 
     /// <summary>Waits for the certificate. Only a message with a receipt takes a batch of its own (G5).</summary>
     public async Task<PublishedMessage> PublishAsync(Publication publication, bool hasReceipt, CancellationToken cancellationToken)
@@ -133,6 +149,22 @@ internal sealed class TopicWriter(
                 feeds.Find(batch.Header.Topic)?.OnPublished(batch);
                 _last = batch;
             }
+        }
+    }
+
+    private async Task<PublishTicket> SendLargeAsync(Publication publication, IDisposable? room, CancellationToken cancellationToken)
+    {
+        // It may outlast its connection, and with it that connection's count.
+        long bytes = room is null ? 0 : publication.Message.Payload.Length;
+        CountBytes(bytes);
+        try
+        {
+            return await _publishers.EnqueueLargeAsync(publication.Topic, publication.Message, cancellationToken);
+        }
+        finally
+        {
+            CountBytes(-bytes);
+            room?.Dispose();
         }
     }
 }

@@ -86,6 +86,15 @@ public sealed class PublisherPool(BftClient client, PublisherOptions options, in
         }
     }
 
+    /// <summary>Says in a short clause why a topic's messages wait, or returns null if that is not known.</summary>
+    internal string? WhyWaiting(Topic topic)
+    {
+        lock (_gate)
+        {
+            return _newest.GetValueOrDefault(topic)?.Opened.Task is { IsCompletedSuccessfully: true } opened ? opened.Result.WhyWaiting : null;
+        }
+    }
+
     /// <summary>Waits for the certificate too, but keeps nothing for a receipt.</summary>
     internal Task SendAsync(Topic topic, Message message, CancellationToken cancellationToken) =>
         SendAsync(topic, message, ReceiptNeed.None, cancellationToken);

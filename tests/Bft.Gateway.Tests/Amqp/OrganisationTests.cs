@@ -177,6 +177,61 @@ public sealed class OrganisationTests : IAsyncLifetime
         Assert.Equal(1, Assert.Single(await plain.Client.GetHoldsAsync(new Topic(Orders))).Messages);
     }
 
+    [Fact]
+    public async Task Large_messages_take_turns_in_a_small_topic_and_one_that_can_never_fit_is_refused()
+    {
+        await using LocalGateway gateway = await StartBoundedAsync(retainBytes: 8_000_000);
+        using RawAmqp reader = await gateway.OpenAmqpAsync();
+        await reader.DeclareAsync("q");
+        await reader.ConsumeAsync("q");
+        int[] sizes = [3_000_000, 3_000_000, 3_000_000, 7_000_000, 1_500_000, 1_500_000, 1];
+
+        Task sent = Task.WhenAll(sizes.Select(async size =>
+        {
+            using RawAmqp writer = await gateway.OpenAmqpAsync();
+            await writer.ConfirmAsync(Publish("", "q", "") with { Body = RandomNumberGenerator.GetBytes(size) });
+        }));
+        List<int> received = [];
+        while (received.Count < sizes.Length)
+        {
+            received.Add((await reader.NextAsync()).Body.Length);
+        }
+
+        await sent;
+        Assert.Equal(sizes.Order(), received.Order());
+        await reader.SendAsync(1, Publish("", "q", "") with { Body = new byte[9_000_000] });
+        Assert.Equal(406, await reader.CloseCodeAsync(1));
+    }
+
+    [Fact]
+    public async Task A_client_that_a_full_topic_blocks_is_logged_with_that_cause()
+    {
+        await using LocalGateway gateway = await StartBoundedAsync(retainBytes: 1_000_000);
+        using RawAmqp writer = await gateway.OpenAmqpAsync();
+        await writer.DeclareAsync("q");
+        Command message = Publish("", "q", "") with { Body = RandomNumberGenerator.GetBytes(600_000) };
+        await writer.ConfirmAsync(message);
+        await writer.ConfirmAsync(message);
+
+        await writer.SendAsync(1, message, message, message);
+
+        await gateway.LogsAsync("because the witnesses have no room");
+        Assert.DoesNotContain("quorum", gateway.Log, StringComparison.Ordinal);
+    }
+
+    private async Task<LocalGateway> StartBoundedAsync(long retainBytes)
+    {
+        await ChangeAsync("acme", edit => edit.SetTopic(new DirectoryTopic(Orders, ["*@acme"], ["*@acme"])));
+        LocalGateway gateway = await StartAsync("acme");
+        await ChangeAsync("acme", edit =>
+        {
+            edit.SetTopic(new DirectoryTopic(Orders, ["*@acme"], ["*@acme"]) { RetainBytes = retainBytes });
+            edit.KeepUntilDone(Orders, ["gate"]);
+        });
+        await LocalGateway.UntilAsync(() => gateway.Client.Cluster.PolicyFor(new Topic(Orders))!.RetainBytes == retainBytes);
+        return gateway;
+    }
+
     private string KeyOf(string organisation) =>
         Path.Combine(Path.GetDirectoryName(_cluster.ClusterFilePath)!, organisation, "identity.key");
 

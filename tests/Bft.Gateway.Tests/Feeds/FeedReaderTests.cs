@@ -27,7 +27,8 @@ public sealed class FeedReaderTests(GatewayCluster cluster)
         using RunLifetime lifetime = new(options.Time, stop.Token);
         await using ServiceProvider parts = RunParts.Build(bus, options, monitoring, new Access(options, monitoring.Log), own, lifetime);
         TopicFeed feed = new(
-            parts.GetRequiredService<TopicSet>(), bus.Client, own.Store, own.StateLock, monitoring, new(), topic, new Cursor(topic));
+            parts.GetRequiredService<TopicSet>(), bus.Client, own.Store, own.StateLock, monitoring, new(new Limits().RecentBytes), topic,
+            new Cursor(topic));
         int wakes = 0, read = 0;
         FeedReader reader = new(feed, new Cursor(topic), () => wakes++, gap => Assert.Fail($"{gap} is no gap."));
 

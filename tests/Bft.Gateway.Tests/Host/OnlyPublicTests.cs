@@ -19,6 +19,8 @@ public sealed class OnlyPublicTests(GatewayCluster cluster)
         using HttpResponseMessage receipt = await gateway.Http.GetAsync($"/topics/only-public/receipts/{published.MessagePosition}");
         Assert.Equal(HttpStatusCode.OK, receipt.StatusCode);
         Assert.Equal(HttpStatusCode.NotFound, await gateway.PostAsync("/topics/only-public", "y"));
+        using HttpResponseMessage misspelt = await gateway.Http.GetAsync("/topics/only-pubilc/proofs");
+        Assert.Equal((HttpStatusCode.NotFound, "*"), (misspelt.StatusCode, misspelt.Headers.GetValues("Access-Control-Allow-Origin").Single()));
 
         await gateway.StopAsync();
         Assert.Contains("ready on", gateway.Log, StringComparison.Ordinal);

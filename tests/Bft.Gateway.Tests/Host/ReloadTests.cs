@@ -116,6 +116,34 @@ public sealed class ReloadTests(GatewayCluster cluster) : IDisposable
     }
 
     [Fact]
+    public async Task With_TLS_one_connection_of_HTTP_2_carries_event_streams_up_to_the_limit_on_connections()
+    {
+        (string certificate, string key) = (Path.Combine(_folder, "h2.crt"), Path.Combine(_folder, "h2.key"));
+        (string Certificate, string Key) made = Make("h2");
+        await File.WriteAllTextAsync(certificate, made.Certificate);
+        await File.WriteAllTextAsync(key, made.Key);
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with
+        {
+            Certificates = Access.LoadCertificates(certificate, key),
+            Limits = new Limits { Connections = 8 },
+        });
+        using SocketsHttpHandler handler = new() { UseProxy = false, MaxConnectionsPerServer = 1 };
+        handler.SslOptions.RemoteCertificateValidationCallback =
+            (_, shown, _, _) => ((X509Certificate2)shown!).ExportCertificatePem() == made.Certificate;
+        using HttpClient browser = new(handler) { BaseAddress = gateway.Http.BaseAddress, DefaultRequestVersion = HttpVersion.Version20 };
+
+        List<HttpResponseMessage> streams = [];
+        while (streams.Count < 9)
+        {
+            streams.Add(await browser.GetAsync($"/topics/{gateway.Name}", HttpCompletionOption.ResponseHeadersRead));
+        }
+
+        Assert.All(streams[..8], stream => Assert.Equal((HttpStatusCode.OK, HttpVersion.Version20), (stream.StatusCode, stream.Version)));
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, streams[8].StatusCode);
+        streams.ForEach(stream => stream.Dispose());
+    }
+
+    [Fact]
     public async Task Wrong_passwords_for_other_names_do_not_keep_a_user_waiting()
     {
         UserFile users = UserFile.Parse($"users: [{{name: a, password: '{Hash("right")}'}}]", "users.yaml");

@@ -27,6 +27,49 @@ public sealed class SessionTests(GatewayCluster cluster)
     }
 
     [Fact]
+    public async Task At_the_limit_only_a_session_that_was_never_resumed_and_holds_nothing_makes_room()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { Limits = new Limits { Sessions = 3 } });
+        foreach (string id in (string[])["resumed", "resumed", "with-mail", "unused"])
+        {
+            await VisitAsync(gateway, id);
+        }
+
+        using (RawMqtt writer = await gateway.ConnectAsync("writer"))
+        {
+            await writer.SubscribeAsync($"{gateway.Name}/with-mail");
+            await gateway.PublishAsOtherAsync(TestMessages.Of("with-mail", "kept"));
+            Assert.Equal("kept", await writer.ReadTextAsync());
+        }
+
+        await gateway.RestartAsync();
+        using RawMqtt first = await gateway.ConnectAsync("first", isDurable: true), second = await gateway.ConnectAsync("second", isDurable: true);
+        using RawMqtt clean = await gateway.ConnectAsync("clean");
+
+        Assert.Equal(
+            [MqttConnectReasonCode.Success, MqttConnectReasonCode.QuotaExceeded, MqttConnectReasonCode.Success],
+            [first.Answer.ReasonCode, second.Answer.ReasonCode, clean.Answer.ReasonCode]);
+        await gateway.LogsAsync("Ended the offline session unused");
+        using RawMqtt resumed = await gateway.ConnectAsync("resumed", isDurable: true), back = await gateway.ConnectAsync("with-mail", isDurable: true);
+        Assert.Equal((true, "kept"), (resumed.Answer.IsSessionPresent, await back.ReadTextAsync()));
+    }
+
+    [Fact]
+    public async Task The_gateways_expiry_ends_the_sessions_of_earlier_runs_and_is_told_to_clients()
+    {
+        uint expiry = uint.MaxValue;
+        await using LocalGateway gateway = await cluster.StartAsync(options => options with { SessionExpirySeconds = expiry });
+        await VisitAsync(gateway, "gone");
+
+        expiry = 1;
+        await gateway.RestartAsync();
+        await gateway.LogsAsync("Ended the offline session gone");
+
+        using RawMqtt back = await gateway.ConnectAsync("gone", isDurable: true);
+        Assert.Equal((false, 1u), (back.Answer.IsSessionPresent, back.Answer.SessionExpiryInterval));
+    }
+
+    [Fact]
     public async Task A_client_that_subscribes_while_a_value_is_retained_gets_that_value_and_no_earlier_plain_message()
     {
         await using LocalGateway gateway = await cluster.StartAsync();
@@ -177,5 +220,11 @@ public sealed class SessionTests(GatewayCluster cluster)
                 await client.AckAsync(message);
             }
         }
+    }
+
+    private static async Task VisitAsync(LocalGateway gateway, string id)
+    {
+        using RawMqtt client = await gateway.ConnectAsync(id, isDurable: true);
+        await client.SubscribeAsync($"{gateway.Name}/{id}");
     }
 }

@@ -15,6 +15,8 @@ namespace Bft.Client;
 /// <param name="client">The client that reads.</param>
 public sealed class ProofRelay(BftClient client) : IDisposable
 {
+    internal const int UsualMemoryBytes = 256 * 1024 * 1024;
+
     private const int LiveTopicsMax = 8;
 
     private readonly Lock _lock = new();
@@ -31,7 +33,7 @@ public sealed class ProofRelay(BftClient client) : IDisposable
     internal SemaphoreSlim LiveTopics { get; } = new(LiveTopicsMax);
 
     /// <summary>Bounds the larger records that wait for their readers.</summary>
-    internal ByteBudget Memory { get; } = new(256 * 1024 * 1024);
+    internal ByteBudget Memory { get; init; } = new(UsualMemoryBytes);
 
     /// <summary>Writes an export that does not end, with the witnesses' heads. docs/design/wire.md describes it.</summary>
     /// <remarks>An ordered topic comes in its order, with the proof of each position.</remarks>

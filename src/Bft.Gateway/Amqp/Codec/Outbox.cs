@@ -179,14 +179,15 @@ internal sealed class Outbox(Outbox.Budget budget)
     /// <summary>
     /// A connection's share shrinks with the free memory, so that clients which do not read leave some to others.
     /// </summary>
-    internal sealed class Budget
+    internal sealed class Budget(long bytesMax = Budget.UsualBytesMax)
     {
-        private const int BytesMax = 64 * 1024 * 1024;
+        public const int UsualBytesMax = 64 * 1024 * 1024;
+
         private const int ShareMax = 512 * 1024;
 
         private long _bytes;
 
-        public long Share => Math.Clamp((BytesMax - Volatile.Read(ref _bytes)) / 16, Limits.GuaranteedBytes, ShareMax);
+        public long Share => Math.Clamp((bytesMax - Volatile.Read(ref _bytes)) / 16, Limits.GuaranteedBytes, ShareMax);
 
         public void Count(long bytes) => Interlocked.Add(ref _bytes, bytes);
     }

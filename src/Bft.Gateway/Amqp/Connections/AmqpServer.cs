@@ -2,11 +2,11 @@ namespace Bft.Gateway.Amqp;
 
 /// <summary>Puts the parts of an AMQP connection together, and runs it.</summary>
 internal sealed class AmqpServer(
-    VirtualHosts hosts, AmqpClients clients, MessageMapping mapping, TopicWriter writer, DirectoryWatch directory, QuorumWatch quorum,
+    VirtualHosts hosts, AmqpClients clients, MessageMapping mapping, TopicWriter writer, DirectoryWatch directory, Limits limits,
     Access access, UploadBudget uploads, IFencing fencing, StateStore state, StateLock stateLock, RunLifetime lifetime,
     Monitoring monitoring, TimeProvider time)
 {
-    private readonly Outbox.Budget _outboxes = new();
+    private readonly Outbox.Budget _outboxes = new(limits.Scaled(Outbox.Budget.UsualBytesMax));
 
     public async Task ServeAsync(Transport transport)
     {
@@ -26,6 +26,6 @@ internal sealed class AmqpServer(
             };
 
         PublishTracker Track(AmqpClient client) =>
-            new(client, writer, quorum, fencing, stateLock, lifetime, monitoring, time, takesBlocked: handshake.Has("connection.blocked"));
+            new(client, writer, fencing, stateLock, lifetime, monitoring, time, takesBlocked: handshake.Has("connection.blocked"));
     }
 }

@@ -94,6 +94,11 @@ internal sealed class ChannelPublisher(AmqpClient client, AmqpChannel channel)
         _bodyBytes = size <= (ulong)sizeMax
             ? (int)size
             : throw AmqpException.Precondition($"message size {size} is larger than configured max size {sizeMax}");
+        if (_bodyBytes > client.Mapping.UnsplitBytesMax && client.Tracker.LargeBytesMax is { } fits && _bodyBytes > fits)
+        {
+            throw AmqpException.Precondition($"message size {size} is larger than the {fits} bytes that fit the retainBytes of the vhost's topic");
+        }
+
         _properties = BasicProperties.Parse(fields.Rest);
         CountPartial(fields.Rest.Length);
         return default;

@@ -9,7 +9,7 @@ namespace Bft.Gateway.Amqp;
 /// </remarks>
 #pragma warning disable CA1001 // DrainAsync disposes the token source.
 internal sealed class PublishTracker(
-    AmqpClient client, TopicWriter writer, QuorumWatch quorum, IFencing fencing, StateLock stateLock, RunLifetime lifetime,
+    AmqpClient client, TopicWriter writer, IFencing fencing, StateLock stateLock, RunLifetime lifetime,
     Monitoring monitoring, TimeProvider time, bool takesBlocked)
 #pragma warning restore CA1001
 {
@@ -25,7 +25,7 @@ internal sealed class PublishTracker(
     private PublishPipeline<OutgoingMessage>? _pipeline;
     private int _unsettled;
     private int _confirmedEarly; // of the unsettled, which they lead
-    private int _uncertifiedLarge; // under the lock
+    private string? _reason; // why it is blocked; under the lock
     private long _certifiedBytes;
     private long _progressAt;
     private volatile bool _isBlocked;
@@ -37,6 +37,9 @@ internal sealed class PublishTracker(
 
     /// <summary>Only the connection's reader asks, and a stale answer costs it nothing but time.</summary>
     public bool IsAllConfirmed => Volatile.Read(ref _unsettled) <= Volatile.Read(ref _confirmedEarly);
+
+    /// <inheritdoc cref="TopicWriter.LargeBytesMaxIn"/>
+    public long? LargeBytesMax => writer.LargeBytesMaxIn(client.Feed.Topic);
 
     public bool HasRoomFor(OutgoingMessage message) =>
         _pipeline?.HasRoom != false && Volatile.Read(ref _certifiedBytes) < writer.ConnectionShare
@@ -67,7 +70,6 @@ internal sealed class PublishTracker(
             _progressAt = _unsettled == 0 ? time.MonotonicMs : _progressAt;
             _pending.Enqueue(accepted?.Share() ?? client.Host.Pending.Begin(client.Host.Now));
             Count(1);
-            _uncertifiedLarge += message.IsLarge ? 1 : 0;
             client.State.Settlements.OnPublished();
         }
 
@@ -117,16 +119,16 @@ internal sealed class PublishTracker(
             ? $"the queues are full ({client.Host.Room.Limit})"
             : _unsettled == 0 || time.MonotonicMs - _progressAt <= BlockedAfterMs ? null
             : _certified.Count == _unsettled ? "its messages are certified, but the gateway has not routed them yet"
-            : _uncertifiedLarge > 0 && quorum.HasQuorum ? "a large message is still on its way to the witnesses"
-            : "no quorum of witnesses answers";
+            : writer.WhyWaiting(client.Feed.Topic) ?? "its messages are still on their way to the witnesses";
+        if (reason is not null && reason != _reason)
+        {
+            monitoring.OnBlocked(client.Name, reason);
+        }
+
+        _reason = reason;
         if (_isBlocked != reason is not null)
         {
             _isBlocked = !_isBlocked;
-            if (_isBlocked)
-            {
-                monitoring.OnBlocked(client.Name, reason!);
-            }
-
             if (takesBlocked)
             {
                 client.Outbox.Send(0, _isBlocked
@@ -185,7 +187,6 @@ internal sealed class PublishTracker(
         using (stateLock.Enter())
         {
             _certified.Enqueue(message);
-            _uncertifiedLarge -= message.IsLarge ? 1 : 0;
             CountCertified(message.Bytes);
             _progressAt = time.MonotonicMs;
             client.Feed.Trackers.Add(this);

@@ -17,7 +17,9 @@ internal sealed class Transaction(AmqpClient client, ChannelState channel)
         {
             _messages.Add(message);
             Count(message.Bytes);
-            long bytesMax = client.Host.Budget.TransactionBytes > TotalBytesMax ? Limits.GuaranteedBytes : ConnectionBytesMax;
+            Limits limits = client.Host.Budget.Limits;
+            bool isFull = client.Host.Budget.TransactionBytes > limits.Scaled(TotalBytesMax);
+            long bytesMax = isFull ? Limits.GuaranteedBytes : limits.Scaled(ConnectionBytesMax);
             if (client.State.TransactionBytes > bytesMax)
             {
                 throw AmqpException.Precondition($"the connection's open transactions are larger than {bytesMax} bytes");

@@ -60,6 +60,7 @@ internal sealed class SessionPackets(
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         (answer.IsSessionPresent, Task saved) = broker.Connect(client, clientId, connect.CleanSession, expiry, window, will);
         await SavedAsync(saved, Reason.ServerUnavailable);
+        answer.SessionExpiryInterval = expiry > broker.ExpirySecondsMax ? broker.ExpirySecondsMax : 0;
         answer.AssignedClientIdentifier = connect.ClientId.Length == 0 ? clientId : null;
         terms.SilenceMax = connect.KeepAlivePeriod == 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromSeconds(1.5 * connect.KeepAlivePeriod);
         client.Writer.PacketBytesMax = connect.MaximumPacketSize > 0 ? connect.MaximumPacketSize : long.MaxValue;

@@ -36,6 +36,9 @@ internal sealed class Broker(
 
     public int SessionCount => _sessions.Count;
 
+    /// <inheritdoc cref="GatewayOptions.SessionExpirySeconds"/>
+    public uint ExpirySecondsMax => options.SessionExpirySeconds;
+
     private bool HasDeadlines => _expiring.Count > 0 || wills.HasDelayed;
 
     /// <summary>Tells whether a recipient of undelivered messages is a session or a shared group.</summary>
@@ -46,7 +49,7 @@ internal sealed class Broker(
     public void Load()
     {
         _sessions = savedSessions.Load();
-        _expiring.UnionWith(_sessions.Values.Where(session => session.ExpirySeconds != uint.MaxValue));
+        _expiring.UnionWith(_sessions.Values.Where(CanExpire));
         foreach (MqttSession session in _sessions.Values)
         {
             _durable[KeyOf(session.Queue.Origin)] = session;
@@ -70,7 +73,7 @@ internal sealed class Broker(
                 {
                     tickAt = time.MonotonicMs + ((long)Tick.TotalMilliseconds / 2);
                     wills.SendDue();
-                    Array.ForEach([.. _expiring.Where(session => session.IsExpired)], Remove);
+                    RemoveExpired();
                 }
 
                 if (isTicking != HasDeadlines)
@@ -122,11 +125,14 @@ internal sealed class Broker(
             User user = client.User = access.Renew(client.User)
                 ?? throw new MqttRefusal(Reason.BadPassword, "The user has just been changed.");
             MqttSession? old = client.IsEnded ? throw new OperationCanceledException() : _sessions.GetValueOrDefault(clientId);
-            if (old is null ? _sessions.Count >= options.Limits.Sessions : !MayTake(old, user))
+            if (old is not null && !MayTake(old, user))
             {
-                throw old is null
-                    ? new MqttRefusal(Reason.QuotaExceeded, $"The gateway has {_sessions.Count} sessions. Raise --limit sessions.")
-                    : new MqttRefusal(Reason.NotAuthorized, "The client identifier belongs to another user.");
+                throw new MqttRefusal(Reason.NotAuthorized, "The client identifier belongs to another user.");
+            }
+
+            if (old is null || (isClean && old.Queue.IsSaved != expiry > 0))
+            {
+                MakeRoom(user, isDurable: expiry > 0);
             }
 
             if (!state.HasRoom && (will is not null || (expiry > 0 && old is null)))
@@ -136,7 +142,7 @@ internal sealed class Broker(
 
             messageMap.IsInUse = true;
             End(old?.Client, MqttRefusal.TakenOver);
-            bool isPresent = !isClean && old is { IsRemoved: false, IsExpired: false, IsLost: false } && old.User.Name == user.Name;
+            bool isPresent = !isClean && old is { IsRemoved: false, IsLost: false } && !IsExpired(old) && old.User.Name == user.Name;
             if (isPresent && !subscriptions.Allows(old!, user))
             {
                 isPresent = false;
@@ -159,6 +165,7 @@ internal sealed class Broker(
             isUnchanged &= !wills.Cancel(clientId) && will is null;
             _expiring.Remove(session);
             (session.ExpirySeconds, client.Predecessor) = (expiry, wills.Predecessor(clientId));
+            session.IsNew = old is null;
             session.SetUser(user);
             session.Attach(client, window);
             if (will is not null)
@@ -361,7 +368,11 @@ internal sealed class Broker(
                 session.Detach();
                 wills.Discard(client.IsAccepted ? null : client.Will); // A will counts from its CONNACK on.
                 wills.OnEnded(session.ClientId, client.Drained.Task, client.IsAccepted ? client.Will : null);
-                _ = session.ExpirySeconds != uint.MaxValue && _expiring.Add(session);
+                if (CanExpire(session))
+                {
+                    _expiring.Add(session);
+                }
+
                 if (session.ExpirySeconds == 0 || session.IsLost)
                 {
                     Remove(session);
@@ -450,6 +461,43 @@ internal sealed class Broker(
 
     private bool MayTake(MqttSession session, User user) =>
         session.User.Name == user.Name || access.Users?.Find(session.User.Name) is null;
+
+    private bool CanExpire(MqttSession session) => Math.Min(session.ExpirySeconds, options.SessionExpirySeconds) != uint.MaxValue;
+
+    private bool IsExpired(MqttSession session) => session.IsOfflineFor(Math.Min(session.ExpirySeconds, options.SessionExpirySeconds));
+
+    private void RemoveExpired()
+    {
+        foreach (MqttSession session in _expiring.Where(IsExpired).ToArray())
+        {
+            if (!session.IsOfflineFor(session.ExpirySeconds))
+            {
+                monitoring.OnSessionAbandoned(session.ClientId, "its client has been away for longer than --session-expiry");
+            }
+
+            Remove(session);
+        }
+    }
+
+    /// <summary>Durable sessions and others count apart, so that offline ones lock out no client that needs none.</summary>
+    /// <exception cref="MqttRefusal">The limit is reached, and the user has no unused session to give up.</exception>
+    private void MakeRoom(User user, bool isDurable)
+    {
+        int count = isDurable ? _durable.Count : _sessions.Count - _durable.Count;
+        if (count < options.Limits.Sessions)
+        {
+            return;
+        }
+
+        MqttSession unused = (isDurable ? _durable.Values.Where(IsOwnAndUnused).MinBy(session => session.OfflineSince) : null)
+            ?? throw new MqttRefusal(Reason.QuotaExceeded, isDurable
+                ? $"The gateway has {count} durable sessions. Let the old ones end with --session-expiry, or raise --limit sessions."
+                : $"The gateway has {count} sessions. Raise --limit sessions.");
+        monitoring.OnSessionAbandoned(unused.ClientId, "a new one needs its place, it holds no message, and its client has never come back");
+        Remove(unused);
+
+        bool IsOwnAndUnused(MqttSession session) => session.IsUnused && session.User.Name == user.Name;
+    }
 
     private void Remove(MqttSession session)
     {

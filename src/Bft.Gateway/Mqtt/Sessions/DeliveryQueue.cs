@@ -60,6 +60,8 @@ internal sealed class DeliveryQueue(
 
     public bool IsEmpty => _waiting.Count == 0 && !HasReturned && !(_ranges?.Count > 0);
 
+    public bool HasUndelivered => undelivered.HasFor(key);
+
     public bool HasReturned => _returned?.Count > 0;
 
     public long Allowance => memory.AllowanceOf(IsOnline);

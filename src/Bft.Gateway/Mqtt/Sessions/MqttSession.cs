@@ -42,6 +42,13 @@ internal sealed class MqttSession : ISaved
 
     public DateTimeOffset? OfflineSince { get; set; }
 
+    /// <summary>Whether its client has connected only once. A client that takes a new identifier at each start leaves such sessions.</summary>
+    public bool IsNew { get; set; }
+
+    /// <summary>Whether it was never resumed, and holds no message or packet identifier.</summary>
+    public bool IsUnused => IsNew && Client is null && Queue is { IsEmpty: true, HasUndelivered: false } && _inFlight.Count == 0
+        && Unreleased.Count == 0 && Groups.Count == 0;
+
     public Dictionary<string, Filter> Filters { get; } = new(StringComparer.Ordinal); // bound: the limit on its subscriptions
 
     public int NoLocalFilters { get; set; }
@@ -53,8 +60,6 @@ internal sealed class MqttSession : ISaved
     public Attachment? Client { get; private set; }
 
     public bool IsRemoved { get; private set; }
-
-    public bool IsExpired => ExpirySeconds != uint.MaxValue && OfflineSince?.AddSeconds(ExpirySeconds) <= Now;
 
     private DateTimeOffset Now => _time.GetUtcNow();
 
@@ -69,6 +74,9 @@ internal sealed class MqttSession : ISaved
     private bool HasRoom => _inFlight.Count < _window && _bytesInFlight < Math.Min(Limits.InFlightBytes, Queue.Allowance);
 
     private StateStore State => Queue.State;
+
+    /// <summary>Tells whether it has been offline for so many seconds. The largest value means for ever.</summary>
+    public bool IsOfflineFor(uint seconds) => seconds != uint.MaxValue && OfflineSince?.AddSeconds(seconds) <= Now;
 
     public void Wake() => Client?.Writer.Wake();
 
@@ -218,7 +226,11 @@ internal sealed class MqttSession : ISaved
 
     public void Save() => State.Put(
         Kind, ClientId,
-        new Saved(User.Name, User.Read, ExpirySeconds, OfflineSince, Queue.Origin, Unreleased.Certified) { Released = Unreleased.Released });
+        new Saved(User.Name, User.Read, ExpirySeconds, OfflineSince, Queue.Origin, Unreleased.Certified)
+        {
+            Released = Unreleased.Released,
+            IsNew = IsNew,
+        });
 
     private void Finish(Outgoing sent)
     {
@@ -231,5 +243,7 @@ internal sealed class MqttSession : ISaved
     {
         /// <inheritdoc cref="UnreleasedIds.Released"/>
         public PacketNumber Released { get; init; }
+
+        public bool IsNew { get; init; }
     }
 }

@@ -22,6 +22,7 @@ internal sealed class SavedSessions(
             MqttSession session = Add(
                 clientId, new User(saved.User, [], saved.Read), saved.ExpirySeconds, saved.OfflineSince, saved.Origin);
             session.Unreleased.Restore(saved.Unreleased, saved.Released);
+            session.IsNew = saved.IsNew;
         });
         state.Load(Subscriptions.Kind, (key, filter) => subscriptions.Add(
             _sessions.GetValueOrDefault(key.Split('\0')[0]) ?? throw new FormatException("Its session is lost."), filter));

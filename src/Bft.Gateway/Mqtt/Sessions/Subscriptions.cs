@@ -13,6 +13,7 @@ internal sealed class Subscriptions(
 
     private readonly Dictionary<string, SharedGroup> _groups = new(StringComparer.Ordinal); // bound: the limit on subscriptions
     private HashSet<SharedGroup> _due = []; // bound: the groups
+    private int _durableCount;
 
     /// <summary>Is set when <see cref="Distribute"/> is due.</summary>
     public Signal Due { get; } = new();
@@ -80,7 +81,8 @@ internal sealed class Subscriptions(
             : !isNew ? null
             : !feeds.AreReady(scope) ? Refuse(Reason.UnspecifiedError, "cannot start, because its topic cannot be read yet")
             : session.Filters.Count >= limits.SessionSubscriptions ? Refuse(Reason.QuotaExceeded, "exceeds --limit session-subscriptions")
-            : Count >= limits.Subscriptions ? Refuse(Reason.QuotaExceeded, "exceeds --limit subscriptions")
+            : (session.Queue.IsSaved ? _durableCount : Count - _durableCount) >= limits.Subscriptions
+                ? Refuse(Reason.QuotaExceeded, "exceeds --limit subscriptions")
             : session.Queue.IsSaved && !state.HasRoom ? Refuse(Reason.QuotaExceeded, "does not fit the gateway's own topic")
             : null;
         if (refusal is { } code)
@@ -117,7 +119,8 @@ internal sealed class Subscriptions(
             return false;
         }
 
-        (Count, session.NoLocalFilters) = (Count - 1, session.NoLocalFilters - (filter.NoLocal ? 1 : 0));
+        CountFilters(session, -1);
+        session.NoLocalFilters -= filter.NoLocal ? 1 : 0;
         Save(session, text);
         if (filter.IsShared)
         {
@@ -138,7 +141,7 @@ internal sealed class Subscriptions(
         Filter? old = session.Filters.GetValueOrDefault(filter.Text);
         session.Filters[filter.Text] = filter;
         session.NoLocalFilters += (filter.NoLocal ? 1 : 0) - (old?.NoLocal == true ? 1 : 0);
-        Count += old is null ? 1 : 0;
+        CountFilters(session, old is null ? 1 : 0);
         if (!filter.IsShared)
         {
             router.Add(session.Queue, filter);
@@ -224,5 +227,12 @@ internal sealed class Subscriptions(
                 group.Queue.Clear();
             }
         }
+    }
+
+    /// <summary>The filters of durable sessions count apart, so that offline ones lock out no other client.</summary>
+    private void CountFilters(MqttSession session, int change)
+    {
+        Count += change;
+        _durableCount += session.Queue.IsSaved ? change : 0;
     }
 }
