@@ -157,6 +157,19 @@ public sealed class LeaderTests
     }
 
     [Fact]
+    public void R12_a_due_job_that_was_read_before_a_gap_runs_before_the_leader_stops()
+    {
+        MemoryGroup group = new();
+        MemoryGroup.Host host = group.Elect();
+        group.Pass(1000);
+        Read(host, JobIn(stream: 1, batch: 0) with { Key = 7, DueMs = 1000 });
+
+        host.Leader.Intake.OnDeleted(JobIn(stream: 1, batch: 1).Id.Range(endsBatch: true));
+
+        Assert.Equal((1, true), (Work(group, host, group.Hire()), host.Leader.IsAtGap));
+    }
+
+    [Fact]
     public void Q5_delayed_jobs_that_fill_a_share_of_an_ordered_topic_do_not_wait_for_its_end()
     {
         MemoryGroup group = new() { Settings = MemoryGroup.Usual with { OpenMax = 1 } };

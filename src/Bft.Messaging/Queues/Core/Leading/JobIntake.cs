@@ -94,18 +94,16 @@ internal sealed class JobIntake(
         }
     }
 
-    /// <summary>Asks for the topic's end if delayed jobs wait for their places.</summary>
+    /// <summary>Asks for the topic's end if delayed jobs wait for their places, or lets them run if the reading cannot get there.</summary>
     public void ReviewDueJobs()
     {
-        if (Gap is null && jobs.Due.TryWantEnd(PauseMs))
+        if (Gap is not null || AwaitsShare)
+        {
+            jobs.OnReadUpTo(long.MaxValue);
+        }
+        else if (jobs.Due.TryWantEnd(PauseMs))
         {
             Reading++;
-        }
-
-        // Those jobs may be what fills the share.
-        if (AwaitsShare)
-        {
-            OnEndReached();
         }
     }
 
