@@ -2,8 +2,8 @@ namespace Bft.Sim.Groups;
 
 /// <summary>Q5: a delayed job runs after the jobs of its stream and key that were sent before it was due, and before the others.</summary>
 /// <remarks>
-/// That holds as far as the members' clocks agree, and while their limits let them read on. Two streams of one sender have no common
-/// order, so a later job with the key in the other stream may be read first, and takes the delayed job with it.
+/// That holds as far as the members' clocks agree, and while no limit or gap stops their reading. Two streams of one sender have no
+/// common order, so a later job with the key in the other stream may be read first, and takes the delayed job with it.
 /// </remarks>
 internal sealed class DelayedPlaces(GroupRun run) : GroupChecker(run, "order", "delayed-places")
 {
@@ -16,7 +16,8 @@ internal sealed class DelayedPlaces(GroupRun run) : GroupChecker(run, "order", "
         }
 
         List<GroupJob> sameKey = call.Process.Topic.Jobs.FindAll(other => other.Facts.Key == job.Facts.Key);
-        if (job.Facts.DueMs > 0 && sameKey.Exists(other => IsLaterElsewhere(call.Process.Topic, other, job)))
+        bool mayHaveStopped = Plan.StopsAtGaps && call.Process.Topic.Jobs.Exists(other => other.IsDeleted);
+        if (job.Facts.DueMs > 0 && (mayHaveStopped || sameKey.Exists(other => IsLaterElsewhere(call.Process.Topic, other, job))))
         {
             return;
         }
