@@ -66,7 +66,7 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
     public IReadOnlyList<Share> MeasureNeeded(IReadOnlySet<Topic> topics, out int streams)
     {
         ClusterFile rules = cluster();
-        Needed[] all = [.. StreamsIn(topics.Where(topic => CanBeFull(topic, rules)))
+        Needed[] all = [.. StreamsIn(topics.Where(topic => CanBeHalfFull(topic, rules)))
             .Select(log => new Needed(log, log.BodyBytesFrom(log.NeededFrom(ConsumerPositions.ConsumersOf(log.Header.Topic, rules)))))];
         streams = all.Length;
         Needed[] needed = Array.FindAll(all, one => one.Bytes > 0);
@@ -144,11 +144,11 @@ internal sealed class DiskLedger(BatchStore store, Func<ClusterFile> cluster)
         }
     }
 
-    /// <summary>Finding the needed bytes may read the index, so it is spared where all stored bytes would fit.</summary>
-    private bool CanBeFull(Topic topic, ClusterFile rules)
+    /// <summary>Finding the needed bytes may read the index, so it is spared where all stored bytes are too few for a warning.</summary>
+    private bool CanBeHalfFull(Topic topic, ClusterFile rules)
     {
         long? limit = rules.RulesOf(topic).Policy?.RetainBytes ?? (Payers.IsMailbox(topic) ? UnreadBytesMax : null);
-        return store.ListOf(topic)?.BodyBytes > limit || rules.Directory.OwnerOf(topic)?.RetainBytes is not null;
+        return store.ListOf(topic)?.BodyBytes >= limit / 2 || rules.Directory.OwnerOf(topic)?.RetainBytes is not null;
     }
 
     private IEnumerable<Share> NeededSharesIn(IGrouping<Topic, Needed> topic, ClusterFile rules)
