@@ -6,6 +6,7 @@ using Bft.Cli.Dashboard;
 using Bft.Cli.Demo;
 using Bft.Cli.Dev;
 using Bft.Cli.Directories;
+using Bft.Cli.Doctor;
 using Bft.Cli.Gateways;
 using Bft.Cli.Groups;
 using Bft.Cli.Help;
@@ -65,6 +66,7 @@ internal static class BftCommand
             ExportCommand.Create(),
             VerifyCommand.Create(),
             StatusCommand.Create(),
+            DoctorCommand.Create(),
             EvidenceCommand.Create(),
             DashboardCommand.Create(),
             GatewayCommand.Create(),

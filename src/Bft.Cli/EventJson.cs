@@ -5,6 +5,7 @@ using Bft.Cli.Dashboard;
 using Bft.Cli.Demo;
 using Bft.Cli.Dev;
 using Bft.Cli.Directories;
+using Bft.Cli.Doctor;
 using Bft.Cli.Gateways;
 using Bft.Cli.Groups;
 using Bft.Cli.Messaging;
@@ -34,6 +35,7 @@ namespace Bft.Cli;
 [JsonSerializable(typeof(CheckEvent))]
 [JsonSerializable(typeof(CheckedEvent))]
 [JsonSerializable(typeof(ClientEntryJson))]
+[JsonSerializable(typeof(CheckupEvent))]
 [JsonSerializable(typeof(ClientEvent))]
 [JsonSerializable(typeof(ClientRightsJson))]
 [JsonSerializable(typeof(ClusterStatusEvent))]
@@ -63,6 +65,7 @@ namespace Bft.Cli;
 [JsonSerializable(typeof(EvidenceEvent))]
 [JsonSerializable(typeof(ExportedEvent))]
 [JsonSerializable(typeof(FaultsEvent))]
+[JsonSerializable(typeof(Finding))]
 [JsonSerializable(typeof(FollowersEvent))]
 [JsonSerializable(typeof(GatewayEvent))]
 [JsonSerializable(typeof(GroupEntryJson))]

@@ -52,7 +52,7 @@ public sealed class PortableCommandTests(RunningCluster running)
         Assert.Equal(
             [
                 "check", "client", "committee", "completion", "consume", "context", "cursors", "dashboard", "dead",
-                "directory", "encryption-key", "evidence", "export",
+                "directory", "doctor", "encryption-key", "evidence", "export",
                 "gateway", "group", "help", "identity", "inbox", "init", "journal", "lag", "order", "publish", "queues", "reply",
                 "request", "send", "status", "subscribe", "topic", "verify", "witness",
             ],

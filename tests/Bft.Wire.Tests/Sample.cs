@@ -138,6 +138,11 @@ internal sealed record Sample(string Name, IFrame Frame, int Field, IMessage Con
         new("seat", new SeatFrame(5, IsYours: true, IsOffered: true), 31, new V1.Seat { Term = 5, Yours = true, Offered = true }),
         new("relay", new RelayFrame(3, Bytes(4, 7)), 32, new V1.Relay { Caller = 3, Payload = Of(4, 7) }),
         new("status", Status(), 20, GeneratedStatus()),
+        new(
+            "status-release",
+            new StatusFrame(new WitnessIndex(63), WitnessState.NotAcking, "") { Release = "0.5.0", TimeUnixMs = 1_700_000_000_001 },
+            20,
+            new V1.Status { State = V1.WitnessState.NotAcking, Witness = 63, Release = "0.5.0", TimeUnixMs = 1_700_000_000_001 }),
         new("info", new InfoFrame(new ClusterId(new Digest(Bytes(32, 8))), new WitnessIndex(3), Key, new Epoch(7), "bft 0.1.0", ClusterLimits.Default), 21, new V1.Info
         {
             Cluster = Of(32, 8), Witness = 3, WitnessKey = Of(32, 80), Epoch = 7, Software = "bft 0.1.0", BatchBytesMax = 4 << 20, MessageBytesMax = 2 << 20, MessageCountMax = 65536,

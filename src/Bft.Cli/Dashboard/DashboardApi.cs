@@ -13,6 +13,7 @@ internal sealed class DashboardApi(BftClient client, TimeProvider time) : IAsync
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
 
     private readonly StatusHistory _status = new(client, time);
+    private readonly FindingViews _findings = new(client);
     private readonly TopicViews _topics = new(client, time);
     private readonly GroupViews _groups = new(client, time);
     private readonly ProofViews _proofs = new(client);
@@ -64,7 +65,11 @@ internal sealed class DashboardApi(BftClient client, TimeProvider time) : IAsync
         await http.Response.Body.WriteAsync(answer.Bytes, http.RequestAborted);
     }
 
-    public ValueTask DisposeAsync() => _status.DisposeAsync();
+    public async ValueTask DisposeAsync()
+    {
+        await _status.DisposeAsync();
+        await _findings.DisposeAsync();
+    }
 
     private static string TextIn(HttpRequest request, string name) => request.Query[name].ToString();
 
@@ -86,6 +91,7 @@ internal sealed class DashboardApi(BftClient client, TimeProvider time) : IAsync
     private async Task<Answer> RouteAsync(HttpRequest request, CancellationToken cancellationToken) => (request.Method, request.Path.Value) switch
     {
         ("GET", "/api/status") => await _status.NowAsync(cancellationToken),
+        ("GET", "/api/findings") => await _findings.NowAsync(cancellationToken),
         ("GET", "/api/topics") => await _topics.PageAsync(
             TextIn(request, "prefix"), request.Query["after"], TextIn(request, "own") == "hide", _groups, cancellationToken),
         ("GET", "/api/topic") => await _topics.OneAsync(TextIn(request, "topic"), _groups, _status, cancellationToken),

@@ -7,9 +7,6 @@ using Bft.Protocol.Model;
 
 namespace Bft.Cli.Dashboard;
 
-/// <summary>A group's status, or why it is unknown.</summary>
-internal sealed record GroupReading(string Name, GroupStatus? Status, string? Problem);
-
 /// <summary>The dashboard's consumer groups, with their members and dead letters.</summary>
 internal sealed class GroupViews(BftClient client, TimeProvider time)
 {
@@ -20,7 +17,6 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
 
     private const int DeadLettersMax = 100;
 
-    private static readonly GroupAdminOptions Brief = new() { ReadBytesMax = 4 << 20 };
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1), Limit = TimeSpan.FromSeconds(25);
 
     private readonly Lock _lock = new();
@@ -61,7 +57,7 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
         if (cluster.MayRead(new Topic(Prefix + group), client.Identity))
         {
             await using MessageBus bus = client.CreateBus();
-            reading = new(group, await new GroupAdmin(bus, group, Brief).GetStatusAsync(null, cancellationToken), null);
+            reading = new(group, await new GroupAdmin(bus, group, GroupReading.Brief).GetStatusAsync(null, cancellationToken), null);
         }
 
         return ViewOf(reading) with { Allowed = entry.Publishers };
@@ -132,19 +128,9 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
         await using MessageBus bus = client.CreateBus();
         TopicPage page = await client.GetTopicsAsync(Prefix, null, GroupsMax, limit.Token);
         List<GroupReading> groups = [];
-
-        // A topic that only looks like a group's has no policy of its own.
-        foreach (TopicInfo progress in page.Topics.Where(one => client.Cluster.PolicyFor(one.Topic) is { Pattern: not "*" }))
+        foreach (string name in GroupReading.NamesIn(page.Topics, client.Cluster))
         {
-            string name = progress.Topic.Name[Prefix.Length..];
-            try
-            {
-                groups.Add(new GroupReading(name, await new GroupAdmin(bus, name, Brief).GetStatusAsync(null, limit.Token), null));
-            }
-            catch (Exception error) when (error is BftException or ArgumentException or OperationCanceledException)
-            {
-                groups.Add(new GroupReading(name, null, error is OperationCanceledException ? "The witnesses did not answer in time." : error.Message));
-            }
+            groups.Add(await GroupReading.ReadAsync(bus, name, limit.Token));
         }
 
         long now = time.GetTimestamp();

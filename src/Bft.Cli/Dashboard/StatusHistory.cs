@@ -41,15 +41,14 @@ internal sealed class StatusHistory(BftClient client, TimeProvider time) : IAsyn
                 Address: client.Cluster.EntryOf(answer.Witness)!.Address.Authority,
                 Operator: client.Cluster.EntryOf(answer.Witness)!.Operator is { } name ? PlainText.Escape(name) : null,
                 State: answer.Status is { } status ? StatusView.StateOf(status) : answer.IsRefusal ? "refused" : "down",
+                Release: answer.Status is null ? null : StatusView.ReleaseOf(answer.Status),
                 Text: answer.Status?.Text ?? answer.Problem,
                 Behind: answer.Status?.Load.BehindBatches,
                 JournalBytes: answer.Status?.JournalBytes,
                 Peers: (answer.Status?.Peers ?? []).Where(peer => peer.IsConnected).Select(peer => peer.Witness.Value))),
             Samples: _samples,
             Shares: agreed.Shares.Select(use =>
-                new ShareRow(ShareNames.TitleOf(use), use.UsedBytes, use.LimitBytes, ShareNames.PercentOf(use), ShareText.WarningOf(use))),
-            StalledOrders: agreed.StalledOrders.Select(order =>
-                new StalledOrderRow(order.Topic.Name, PlainText.Escape(order.Topic.Name), order.Seconds)));
+                new ShareRow(ShareNames.TitleOf(use), use.UsedBytes, use.LimitBytes, ShareNames.PercentOf(use), use.IsHalfUsed)));
     }
 
     public async Task<StatusConsensus> AgreedAsync(CancellationToken cancellationToken)

@@ -17,7 +17,10 @@ internal sealed record GroupEvent(
     string? Oldest,
     long? DeadLetters,
     bool Estimated,
+    IEnumerable<FailingJobJson> Failing,
     IEnumerable<GroupMemberJson> Members) : JsonEvent("group");
+
+internal sealed record FailingJobJson(string Position, int Failures, DateTime? NextTry);
 
 /// <summary>The last field is always false. It stays because the names of fields are stable.</summary>
 internal sealed record GroupMemberJson(

@@ -28,6 +28,11 @@ internal static class GroupShowCommand
 
     public static string StateOf(GroupMember member) => member.State.ToString().ToLowerInvariant();
 
+    /// <summary>Returns a sentence that is not escaped.</summary>
+    public static string TextOf(FailingJob job, GroupTopicStatus topic, DateTimeOffset now) =>
+        $"The job {job.Position} of '{topic.Topic}' has failed {(job.Failures == 1 ? "once" : $"{Amounts.Number(job.Failures)} times")}"
+        + (job.NextTry is { } next ? $", and comes again in {Amounts.Age(now, next)}." : ".");
+
     private static async Task RunAsync(Session session, GroupConnection group)
     {
         string? only = session.Get(Topic) is { } name ? group.Connection.ReadableTopic(name).Name : null;
@@ -64,7 +69,19 @@ internal static class GroupShowCommand
 
     private static void Explain(Session session, string group, GroupStatus status, bool isAll)
     {
-        if (status.Topics.Any(topic => topic.Members.Count > 0 && topic.Members.All(member => member.State == GroupMemberState.Idle)))
+        foreach (GroupTopicStatus topic in status.Topics)
+        {
+            foreach (FailingJob job in topic.Failing)
+            {
+                session.Answer(TextOf(job, topic, session.Now));
+            }
+        }
+
+        if (status.Topics.Any(topic => topic.Failing.Count > 0))
+        {
+            session.Say("A job that fails holds up the later ones with its key. Its worker's log has the error.");
+        }
+        else if (status.Topics.Any(topic => topic.Members.Count > 0 && topic.Members.All(member => member.State == GroupMemberState.Idle)))
         {
             session.Say("An idle group writes nothing, so all its members may have crashed since it was last heard.");
         }
@@ -100,6 +117,7 @@ internal static class GroupShowCommand
         Oldest: topic.Oldest?.UtcDateTime.ToString("O"),
         DeadLetters: topic.DeadLetters,
         Estimated: !topic.IsExact,
+        Failing: topic.Failing.Select(job => new FailingJobJson(job.Position.ToString(), job.Failures, job.NextTry?.UtcDateTime)),
         Members: topic.Members.Select(member => new GroupMemberJson(
             Publisher: member.Key.ToString(),
             Name: member.Name,

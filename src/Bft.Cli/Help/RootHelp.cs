@@ -49,6 +49,7 @@ internal sealed class RootHelp : SynchronousCommandLineAction
           gateway         Serve AMQP, MQTT and HTTP clients
           queues          List, import or purge AMQP queues
           status          Show the witnesses, and whether they have a quorum
+          doctor          Find what is wrong, and say what to do
           dashboard       Show the cluster in a web browser
           bench           Measure throughput and latency
           plan            Predict capacity, traffic and disk use

@@ -20,6 +20,7 @@ internal static class StatusCommand
             The figures are each witness's own report and are not verified. Only the streams that this identity may
             read, or has published, are listed. The command also names the stalled orders that this identity may use,
             and shows an admin how full the shares of its organisation's retainBytes are. Neither changes the exit code.
+            `bft doctor` looks further, and says what to do.
 
             Columns:
               State     serving, recovering (starting up), not acking (after data loss), stalled (no progress),

@@ -19,6 +19,7 @@ internal sealed record WitnessStatusEvent(
 
 internal sealed record WitnessReportJson(
     string State,
+    string? Release,
     long Epoch,
     string Text,
     bool ReloadFailed,

@@ -74,6 +74,11 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers, D
             : $"[green]✓[/] {_answering} of {answers.Length} witnesses answered and {_serving - _full} can acknowledge batches; "
                 + $"a quorum is {Quorum}.");
         ShowStalledOrders(console);
+        if (ReleasesOf(answers) is [_, ..] releases)
+        {
+            console.WriteLine($"  The witnesses run {string.Join(", and ", releases)}.");
+        }
+
         console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  The committee is in epoch {cluster.Committee.Epoch.Value}."));
         if (LargestTopics().Where(size => size.Bytes >= ShownBytesMin).Take(3).ToArray() is [_, ..] largest)
         {
@@ -172,6 +177,16 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers, D
         _ => "unknown",
     };
 
+    /// <summary>Only witnesses of 0.4.0 name none.</summary>
+    public static string ReleaseOf(StatusFrame status) => status.Release is "" ? "0.4" : PlainText.Escape(status.Release);
+
+    /// <summary>Returns each release with the witnesses that run it, such as "release 0.5.0 (0, 1, 3)".</summary>
+    public static string[] ReleasesOf(IEnumerable<WitnessHealth> answers) =>
+    [
+        .. answers.Where(answer => answer.Status is not null).GroupBy(answer => ReleaseOf(answer.Status!), StringComparer.Ordinal)
+            .Select(same => $"release {same.Key} ({string.Join(", ", same.Select(answer => answer.Witness.Value))})"),
+    ];
+
     /// <summary>A table as wide as the console at most, its names cut as far as that takes: one that is too wide would lose whole columns.</summary>
     private static Table Fitted(IAnsiConsole console, Func<int, Table> table)
     {
@@ -253,6 +268,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers, D
 
     private static WitnessReportJson ReportOf(StatusFrame status) => new(
         State: StateOf(status),
+        Release: status.Release is "" ? null : status.Release,
         Epoch: status.Epoch.Value,
         Text: PlainText.Escape(status.Text),
         ReloadFailed: status.HasReloadFailed,

@@ -6,19 +6,16 @@ namespace Bft.Configuration;
 internal static class ConsumerAdvice
 {
     /// <summary>Returns sentences with the command that helps, if retention can delete what a consumer needs.</summary>
-    public static string? WhyAtRisk(this TopicRules rules, string consumer, IReadOnlyList<string>? subjects = null)
-    {
-        // A topic with named consumers deletes what those have finished, even without a limit.
-        if (rules.Policy is not ({ RetainBytes: not null } or { RetainAge: not null } or { UntilDone: [_, ..] })
-            || BuiltInTopics.Includes(rules.Topic.Name) || rules.Consumers.Contains(consumer, StringComparer.Ordinal))
-        {
-            return null;
-        }
-
-        return PlainText.Escape(
+    public static string? WhyAtRisk(this TopicRules rules, string consumer, IReadOnlyList<string>? subjects = null) => rules.IsAtRisk(consumer)
+        ? PlainText.Escape(
             $"The retention of '{rules.Topic}' can delete messages that {consumer} has not finished. "
-            + rules.HowToKeepFor(consumer, subjects ?? []));
-    }
+            + rules.HowToKeepFor(consumer, subjects ?? []))
+        : null;
+
+    /// <summary>A topic with named consumers deletes what those have finished, even without a limit.</summary>
+    public static bool IsAtRisk(this TopicRules rules, string consumer) =>
+        rules.Policy is { RetainBytes: not null } or { RetainAge: not null } or { UntilDone: [_, ..] }
+        && !BuiltInTopics.Includes(rules.Topic.Name) && !rules.Consumers.Contains(consumer, StringComparer.Ordinal);
 
     /// <summary>Returns a topic's consumers as <c>--until-done</c> takes them.</summary>
     public static string[] UntilDoneWords(this TopicRules rules) => TopicSubjects.WordsOf(rules.Consumers, rules.Subjects);

@@ -90,6 +90,8 @@ internal sealed class StatusReport(
             IsDiskFull = Space.IsFull,
             RoomBytes = Math.Max(0, Space.RoomBytes),
             Epoch = identity.Committee.Epoch,
+            Release = ProcessMetrics.Version,
+            TimeUnixMs = time.WallMs,
             Run = run,
             Mark = driver.DurableMark,
             StartedUnixMs = _startedUnixMs,

@@ -46,14 +46,16 @@ internal static class ShareNames
     public static string PercentOf(ShareUse use) => string.Create(CultureInfo.InvariantCulture, $"{Math.Floor(100 * use.Ratio):0} %");
 
     /// <summary>Returns sentences that say how full a share is, what follows and who can help. The last has no full stop.</summary>
-    public static string WarningOf(ShareUse use)
-    {
-        string outcome = RowOf(use) is { } row ? $" When it is full, {row.WhenFull}." : "";
-        string remedy = use.Topic is null
-            ? "The operators can raise that organisation's retainBytes in cluster.yaml"
-            : "Its owner can raise that with `bft topic edit --retain-bytes`";
-        return $"A share of retainBytes is {PercentOf(use)} used ({TitleOf(use)}).{outcome} {remedy}";
-    }
+    public static string WarningOf(ShareUse use) => $"{StateOf(use)} {RemedyOf(use)}";
+
+    /// <summary>Returns sentences that say how full a share is, and what follows.</summary>
+    public static string StateOf(ShareUse use) =>
+        $"A share of retainBytes is {PercentOf(use)} used ({TitleOf(use)}).{(RowOf(use) is { } row ? $" When it is full, {row.WhenFull}." : "")}";
+
+    /// <summary>Returns a sentence without its full stop that says who can help.</summary>
+    public static string RemedyOf(ShareUse use) => use.Topic is null
+        ? "The operators can raise that organisation's retainBytes in cluster.yaml"
+        : "Its owner can raise that with `bft topic edit --retain-bytes`";
 
     private static Row? RowOf(ShareUse use) => Array.Find(Rows, row => row.Name == use.Kind);
 

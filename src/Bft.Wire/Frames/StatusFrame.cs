@@ -77,6 +77,8 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     internal const int SharesMax = 64;
     internal const int StalledOrdersMax = 64;
 
+    private const int ReleaseBytesMax = 64;
+
     /// <summary>Tags, lengths and values of a stream's id, the shortest topic, the key and the incarnation.</summary>
     private const int StreamBytesMin = 2 + Digest.Length + 3 + 2 + PublicKey.Length + 2 + Incarnation.Length;
 
@@ -136,6 +138,12 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     /// <summary>The longest stalls in the topics that the asking key may list or use.</summary>
     internal IReadOnlyList<StalledOrder> StalledOrders { get; init; } = [];
 
+    /// <summary>The release that the witness says it runs. It is empty for 0.4.0.</summary>
+    internal string Release { get; init; } = "";
+
+    /// <summary>The witness's clock when it answered, or 0 for 0.4.0. Unit: milliseconds since 1970.</summary>
+    internal long TimeUnixMs { get; init; }
+
     FrameKind IFrame.Kind => FrameKind.Status;
 
     void IFrame.Write(ref FieldWriter writer) => writer.Fields(new V1.Status
@@ -171,15 +179,17 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
         LargestTopics = { LargestTopics.Select(size => new V1.TopicSize { Topic = size.Topic.Name, Bytes = (ulong)size.Bytes }) },
         Shares = { Shares.Select(use => use.ToMessage()) },
         StalledOrders = { StalledOrders.Select(order => order.ToMessage()) },
+        Release = Release,
+        TimeUnixMs = TimeUnixMs,
     });
 
     internal static StatusFrame? Read(in ReadOnlySequence<byte> bytes)
     {
-        ReadOnlySequence<byte> text = default;
+        ReadOnlySequence<byte> text = default, release = default;
         int state = 0, witness = 0, epoch = 0;
         ulong run = 0, mark = 0, started = 0, journal = 0, evidence = 0, streamCount = 0, damaged = 0, repaired = 0, signatures = 0, verifications = 0, flushes = 0, pause = 0, allocated = 0;
         bool truncated = false, reloadFailed = false, diskFull = false;
-        long recorded = 0, timed = 0, certifying = 0, queued = 0, behind = 0, room = 0;
+        long recorded = 0, timed = 0, certifying = 0, queued = 0, behind = 0, room = 0, time = 0;
         FieldReader reader = new(bytes);
         while (reader.Next())
         {
@@ -191,11 +201,13 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 || reader.Number(26, ref allocated) || reader.Flag(27, ref reloadFailed)
                 || reader.Number(28, ref recorded) || reader.Number(29, ref timed) || reader.Number(30, ref certifying)
                 || reader.Number(31, ref queued) || reader.Number(32, ref behind) || reader.Number(33, ref epoch)
-                || reader.Flag(34, ref diskFull) || reader.Number(35, ref room);
+                || reader.Flag(34, ref diskFull) || reader.Number(35, ref room) || reader.Bytes(39, ref release)
+                || reader.Number(40, ref time);
         }
 
         return reader.IsWhole
             && text.TryText(out string words)
+            && release.Length <= ReleaseBytesMax && release.TryText(out string releaseName)
             && FieldValues.TryWitness(witness, out WitnessIndex index)
             && Math.Max(Math.Max(started, journal), Math.Max(Math.Max(evidence, streamCount), Math.Max(damaged, repaired))) <= long.MaxValue
             && Math.Max(Math.Max(signatures, verifications), Math.Max(flushes, Math.Max(pause, allocated))) <= long.MaxValue
@@ -226,6 +238,8 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 LargestTopics = largest,
                 Shares = shares,
                 StalledOrders = stalled,
+                Release = releaseName,
+                TimeUnixMs = time,
             }
             : null;
     }

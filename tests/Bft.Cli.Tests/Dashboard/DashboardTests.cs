@@ -262,6 +262,7 @@ public sealed class DashboardTests(SharedDashboard shared) : IClassFixture<Share
         {
             await tab.SeeAsync("#witness-list [data-state=down]", "Witness 2");
             await tab.SeeAsync("#tolerance", "No more may fail.");
+            await tab.SeeAsync("#findings [data-kind=witness-down]", "Witness 2");
 
             shared.Cluster.Stop(0);
             stopped.Add(0);

@@ -37,7 +37,7 @@ public sealed class OrderedTopicTests
         BftResult status = await cluster.OkAsync("status", "--identity", "ann");
         Assert.Contains("✗ The order of 'bids' has been stalled", status.Output, StringComparison.Ordinal);
         Assert.Contains("bft order run", (string?)(await GetAsync("topic?topic=bids"))["whyStalled"], StringComparison.Ordinal);
-        Assert.Equal("bids", (string?)(await GetAsync("status"))["stalledOrders"]![0]!["topic"]);
+        Assert.StartsWith("The order of 'bids' has been stalled", (string?)(await GetAsync("findings"))["findings"]![0]!["problem"], StringComparison.Ordinal);
 
         async Task<JsonNode> GetAsync(string route) => JsonNode.Parse(await http.GetStringAsync(route))!;
     }

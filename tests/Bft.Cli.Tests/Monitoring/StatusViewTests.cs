@@ -24,6 +24,7 @@ public sealed class StatusViewTests
         StatusFrame status = new(new WitnessIndex(2), WitnessState.NotAcking, "why")
         {
             Run = new Run(1),
+            Release = "0.19.0",
             HasReloadFailed = true,
             Mark = new Mark(2),
             StartedUnixMs = 3,
@@ -44,7 +45,7 @@ public sealed class StatusViewTests
 
         Assert.Equal(
             $$"""
-            {"event":"witness","witness":2,"address":"{{file.Witnesses[2].Address.Authority}}","reachable":true,"roundTripMs":17,"state":"not acking","epoch":18,"text":"why","reloadFailed":true,"run":"0000000000000001","mark":2,"startedUnixMs":3,"journalBytes":4,"evidence":5,"streamCount":6,"damaged":7,"repaired":8,"signatures":9,"verifications":10,"flushes":11,"pauseMicroseconds":12,"allocatedBytes":13,"behindBatches":0,"queueLength":0,"diskFull":false,"roomBytes":0,"peers":[{"witness":1,"connected":true,"lastHeardMs":14}],"streams":[{"stream":"{{stream}}","topic":"news","publisher":"{{publisher}}","tip":15,"floor":16}]}
+            {"event":"witness","witness":2,"address":"{{file.Witnesses[2].Address.Authority}}","reachable":true,"roundTripMs":17,"state":"not acking","release":"0.19.0","epoch":18,"text":"why","reloadFailed":true,"run":"0000000000000001","mark":2,"startedUnixMs":3,"journalBytes":4,"evidence":5,"streamCount":6,"damaged":7,"repaired":8,"signatures":9,"verifications":10,"flushes":11,"pauseMicroseconds":12,"allocatedBytes":13,"behindBatches":0,"queueLength":0,"diskFull":false,"roomBytes":0,"peers":[{"witness":1,"connected":true,"lastHeardMs":14}],"streams":[{"stream":"{{stream}}","topic":"news","publisher":"{{publisher}}","tip":15,"floor":16}]}
             {"event":"cluster","cluster":"{{file.Genesis.Cluster}}","name":"test","witnesses":1,"answering":1,"serving":0,"quorum":3,"epoch":0,"largestTopics":[],"shares":[],"stalledOrders":[]}
 
             """,

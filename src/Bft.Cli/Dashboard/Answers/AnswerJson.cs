@@ -20,6 +20,7 @@ internal sealed record MissingAnswer(string Missing) : Answer;
 [JsonSerializable(typeof(ErrorAnswer))]
 [JsonSerializable(typeof(EvidenceAnswer))]
 [JsonSerializable(typeof(EvidenceVerdictAnswer))]
+[JsonSerializable(typeof(FindingsAnswer))]
 [JsonSerializable(typeof(GroupAnswer))]
 [JsonSerializable(typeof(GroupsAnswer))]
 [JsonSerializable(typeof(MessagesAnswer))]

@@ -8,21 +8,23 @@ internal sealed record StatusAnswer(
     long Epoch,
     IEnumerable<WitnessRow> Witnesses,
     IEnumerable<LoadSample> Samples,
-    IEnumerable<ShareRow> Shares,
-    IEnumerable<StalledOrderRow> StalledOrders) : Answer;
+    IEnumerable<ShareRow> Shares) : Answer;
 
-internal sealed record ShareRow(string Title, long UsedBytes, long LimitBytes, string Percent, string? Warning);
-
-internal sealed record StalledOrderRow(string Topic, string Shown, long Seconds);
+internal sealed record ShareRow(string Title, long UsedBytes, long LimitBytes, string Percent, bool IsHalfUsed);
 
 internal sealed record WitnessRow(
     int Index,
     string Address,
     string? Operator,
     string State,
+    string? Release,
     string? Text,
     long? Behind,
     long? JournalBytes,
     IEnumerable<int> Peers);
 
 internal sealed record LoadSample(long Time, double? Rate, double? Latency, double? Queue);
+
+internal sealed record FindingsAnswer(IEnumerable<FindingRow> Findings) : Answer;
+
+internal sealed record FindingRow(string Kind, string Problem, string Advice);

@@ -1,6 +1,6 @@
-// The first page: the cluster's health, its load, its shares of the disk and its topics.
+// The first page: the cluster's findings, its health, its load, its shares of the disk and its topics.
 import { link } from "./address.js";
-import { ago, html, number, size, update } from "./dom.js";
+import { html, number, size, update } from "./dom.js";
 import { card, half, note, table, WITNESSES_CLAIM } from "./parts.js";
 import { plotOf } from "./plots.js";
 import { watchStatus } from "./status.js";
@@ -16,12 +16,8 @@ export function openOverview(visit) {
   const list = html("ul", { id: "witness-list", class: "brief" });
   const plot = html("div", {});
   const problem = note();
-  const stalls = html("div", { id: "stalls", class: "cards" });
   const shares = html("div", { class: "cards" });
   watchStatus(visit, problem, (status) => {
-    update(stalls, status.stalledOrders.map((order) => html(
-      "p", { class: "banner bad" }, "The order of ", link({ topic: order.topic }, order.shown),
-      ` stalled ${ago(order.seconds)}, so its readers wait.`)));
     update(shares, [sharesCard(status)]);
     showTolerance(banner, status);
     update(list, judgeAll(status.witnesses).map((view) => html(
@@ -35,7 +31,7 @@ export function openOverview(visit) {
     ]);
   });
   return [
-    stalls,
+    findingsCard(visit),
     half(card("witnesses", "Witnesses", "their own reports", banner, list, problem)),
     half(card("plots", "Load", WITNESSES_CLAIM, plot)),
     shares,
@@ -43,12 +39,27 @@ export function openOverview(visit) {
   ];
 }
 
+/** @param {import("./visit.js").Visit} visit */
+function findingsCard(visit) {
+  const list = html("div", { id: "finding-list" });
+  const status = note("Checking …");
+  visit.poll(async () => {
+    /** @type {{findings: {kind: string, problem: string, advice: string}[]}} */
+    const { findings } = await visit.call("findings");
+    update(list, findings.length === 0 ? [html("p", { class: "banner good" }, "Nothing is wrong.")] : findings.map(
+      (finding) => html(
+        "div", { "data-kind": finding.kind },
+        html("p", { class: `banner ${finding.kind === "no-quorum" ? "bad" : "warn"}` }, finding.problem),
+        note(...finding.advice.split("`").map((part, index) => index % 2 === 1 ? html("code", {}, part) : part)))));
+  }, status, 5000, 10);
+  return card("findings", "Findings", "as bft doctor", list, status);
+}
+
 /** @param {import("./status.js").Status} status */
 function sharesCard({ shares }) {
-  const shown = shares.filter((share, rank) => share.warning || (rank < SHARES_SHOWN && share.usedBytes > 0));
+  const shown = shares.filter((share, rank) => share.isHalfUsed || (rank < SHARES_SHOWN && share.usedBytes > 0));
   return shown.length > 0 && card(
     "shares", "Shares of retainBytes", WITNESSES_CLAIM,
-    ...shown.map((share) => share.warning && html("p", { class: "banner warn" }, share.warning)),
     table(["Share", "Used:number", "Size:number", "Full:number"],
       shown.map((share) => [share.title, size(share.usedBytes), size(share.limitBytes), share.percent])));
 }

@@ -10,8 +10,7 @@ import { byId, html } from "./dom.js";
  * @property {number} quorum
  * @property {import("./witnesses.js").Witness[]} witnesses
  * @property {import("./plots.js").Sample[]} samples
- * @property {{title: string, usedBytes: number, limitBytes: number, percent: string, warning: string | null}[]} shares
- * @property {{topic: string, shown: string, seconds: number}[]} stalledOrders
+ * @property {{title: string, usedBytes: number, limitBytes: number, percent: string, isHalfUsed: boolean}[]} shares
  */
 
 /**

@@ -10,6 +10,7 @@ import { faultyClients, faultyWitnesses, watchStatus } from "./status.js";
  * @property {string} address
  * @property {string | null} operator
  * @property {string} state
+ * @property {string | null} release
  * @property {string | null} text
  * @property {number | null} behind
  * @property {number | null} journalBytes
@@ -36,7 +37,8 @@ export function openWitnesses(visit) {
       html("b", {}, `Witness ${view.index} `),
       tag(view.tone, view.label),
       view.operator && html("small", {}, `Run by ${view.operator}`),
-      html("small", {}, view.address, view.journalBytes !== null && ` · ${size(view.journalBytes)} on disk`),
+      html("small", {}, view.address, view.release !== null && ` · release ${view.release}`,
+        view.journalBytes !== null && ` · ${size(view.journalBytes)} on disk`),
       view.text && html("small", {}, view.text))));
     update(plots, [plotOf(status.samples, "rate"), plotOf(status.samples, "latency"), plotOf(status.samples, "queue")]);
   });

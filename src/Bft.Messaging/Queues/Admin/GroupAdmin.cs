@@ -207,6 +207,8 @@ public sealed class GroupAdmin
             Delayed = Math.Min(backlog.Delayed, backlog.Open - running),
             Oldest = backlog.Streams.Min(stream => stream.Oldest),
             IsExact = backlog.IsExact,
+            Failing = backlog.Failing,
+            WaitingSince = backlog.WaitingSince,
         };
     }
 }

@@ -1,3 +1,4 @@
+using Bft.Client;
 using Bft.Crypto;
 using Bft.Protocol.Model;
 
@@ -45,6 +46,12 @@ public sealed record GroupMember
     public int Jobs { get; internal init; }
 }
 
+/// <summary>An open job whose deliveries have failed.</summary>
+/// <param name="Position">The job.</param>
+/// <param name="Failures">Its deliveries that have failed, or that a crash may have ended.</param>
+/// <param name="NextTry">When it may run again, or null if it runs or waits for a worker.</param>
+internal sealed record FailingJob(MessagePosition Position, int Failures, DateTimeOffset? NextTry);
+
 /// <summary>How far a group is in one topic.</summary>
 public sealed record GroupTopicStatus
 {
@@ -81,6 +88,12 @@ public sealed record GroupTopicStatus
 
     /// <summary>The members that work on the topic.</summary>
     public IReadOnlyList<GroupMember> Members { get; internal init; } = [];
+
+    /// <inheritdoc cref="OpenJobCount.Failing"/>
+    internal IReadOnlyList<FailingJob> Failing { get; init; } = [];
+
+    /// <inheritdoc cref="OpenJobCount.WaitingSince"/>
+    internal DateTimeOffset? WaitingSince { get; init; }
 }
 
 /// <summary>How far a group is in each of its topics.</summary>

@@ -16,6 +16,8 @@ internal sealed class OpenJobCount
     /// <summary>The witnesses count from one batch of each stream on, so each unread range costs two questions.</summary>
     private const int RangesAskedMax = 4;
 
+    private const int FailingMax = 5;
+
     private readonly Dictionary<StreamId, Tally> _streams; // bound: the topic's streams
     private readonly BftClient _client;
     private readonly Topic _topic;
@@ -36,6 +38,12 @@ internal sealed class OpenJobCount
     /// <summary>The open jobs that are not due yet.</summary>
     public long Delayed { get; private set; }
 
+    /// <summary>The open jobs that have failed most often. There are at most five.</summary>
+    public IReadOnlyList<FailingJob> Failing { get; private set; } = [];
+
+    /// <summary>Since when the oldest job that is due and has not begun has been waiting, or null if none was read.</summary>
+    public DateTimeOffset? WaitingSince { get; private set; }
+
     /// <summary>The open messages of which only copies are left, in order within each stream.</summary>
     public List<JobRange> Parked { get; } = [];
 
@@ -50,10 +58,12 @@ internal sealed class OpenJobCount
         OpenJobCount backlog = new(bus, topic, progress, kept);
         UnfinishedReader reader = new(bus.Client, topic, kept, progress);
         backlog.CountMarks();
+        backlog.FindFailing();
         await backlog.CountParkedAsync(group, cancellationToken).ConfigureAwait(false);
         await reader.ReadAsync(readBytesMax, backlog.CountMessage, cancellationToken).ConfigureAwait(false);
         await backlog.CountUnreadAsync(reader, cancellationToken).ConfigureAwait(false);
         await backlog.FindOldestAsync(cancellationToken).ConfigureAwait(false);
+        await backlog.FindWaitingAsync(cancellationToken).ConfigureAwait(false);
         backlog.IsExact = reader.IsAtEnd;
         return backlog;
     }
@@ -76,6 +86,24 @@ internal sealed class OpenJobCount
                 stream.Add(1, retried.Sequence.Value);
             }
         }
+    }
+
+    private void FindFailing()
+    {
+        Dictionary<StreamKey, StreamId> ids = _streams.Keys.ToDictionary(StreamKey.Of);
+        List<FailingJob> failing = [];
+        foreach ((JobId id, Mark mark) in _progress.Marks.Where(job => job.Value.Count > 0).OrderByDescending(job => job.Value.Count))
+        {
+            MessagePosition? position = ids.TryGetValue(id.Stream, out StreamId stream)
+                ? new MessagePosition(stream, new Sequence(id.At.Sequence), id.At.Index)
+                : mark.Origin?.Job;
+            if (position is not null && failing.Count < FailingMax)
+            {
+                failing.Add(new FailingJob(position.Value, mark.Count, IsDelayed(mark) ? DateTimeOffset.FromUnixTimeMilliseconds(mark.DueMs) : null));
+            }
+        }
+
+        Failing = failing;
     }
 
     /// <summary>U4: an open job below its stream's floor is not lost if the group has a copy.</summary>
@@ -117,6 +145,37 @@ internal sealed class OpenJobCount
 
         _streams[message.Stream].Add(1, id.At.Sequence);
         Delayed += envelope.Due > _now && !IsDelayed(mark) && !(mark?.Holder > 0) ? 1 : 0;
+        if (mark is null or { Count: 0, Holder: 0 })
+        {
+            NoteWaiting(message, envelope.Due);
+        }
+    }
+
+    /// <summary>A delayed job waits from its due time on, and any other since it was stored.</summary>
+    private void NoteWaiting(Delivery job, DateTimeOffset? due)
+    {
+        if (due is null)
+        {
+            Tally stream = _streams[job.Stream];
+            stream.FirstWaiting = Math.Min(stream.FirstWaiting, job.Sequence.Value);
+        }
+        else if (due <= _now && !(WaitingSince < due))
+        {
+            WaitingSince = due;
+        }
+    }
+
+    private async Task FindWaitingAsync(CancellationToken cancellationToken)
+    {
+        Tally[] waiting = [.. _streams.Values.Where(stream => stream.FirstWaiting < stream.Kept.End.Value)];
+        IEnumerable<StreamInfo> from = Streams;
+        if (Array.Exists(waiting, stream => stream.FirstWaiting != stream.First))
+        {
+            from = (await AskAsync(waiting.Select(stream => (stream.Kept.Stream, stream.FirstWaiting)), cancellationToken).ConfigureAwait(false)).Values;
+        }
+
+        HashSet<StreamId> ids = [.. waiting.Select(stream => stream.Kept.Stream)];
+        WaitingSince = from.Where(stream => ids.Contains(stream.Stream)).Select(stream => stream.Oldest).Append(WaitingSince).Min();
     }
 
     /// <summary>The witnesses count the longest ranges. For the others, the stream's average batch must do.</summary>
@@ -197,6 +256,9 @@ internal sealed class OpenJobCount
 
         /// <summary>The first batch with an open job, or the stream's end.</summary>
         public ulong First { get; private set; } = kept.End.Value;
+
+        /// <summary>The first batch with a job that is not delayed and has not begun, or the stream's end.</summary>
+        public ulong FirstWaiting { get; set; } = kept.End.Value;
 
         public bool IsEstimate { get; set; }
 

@@ -1,0 +1,74 @@
+using Bft.Cli.Groups;
+using Bft.Cli.Output;
+using Bft.Cli.Queues;
+using Bft.Client;
+using Bft.Configuration;
+using Bft.Messaging;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Doctor;
+
+/// <summary>Judges how groups, gateways and other consumers keep up.</summary>
+internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, DateTimeOffset now)
+{
+    public static IEnumerable<Finding> Of(GatewayReport report) => report.State != GatewayReport.Overdue ? [] :
+    [
+        new Finding("gateway-silent", report.Gateway, report.Remarks().First(), "Start that gateway again. If it runs, its log says why it waits."),
+    ];
+
+    public IEnumerable<Finding> Of(GroupReading group) => group.Status?.Topics.SelectMany(topic => Of(group.Name, topic))
+        ?? [new Finding("unchecked", group.Name, $"The group '{group.Name}' could not be checked: {group.Problem}", "Run `bft doctor` again.")];
+
+    public IEnumerable<Finding> Of(Topic topic, ConsumerHold hold)
+    {
+        if (now - hold.Oldest > limits.Hold)
+        {
+            string name = Screen.Quoted(cluster.RulesOf(topic).Entry!.Name);
+            yield return new Finding("held-messages", topic.Name,
+                $"The topic '{topic}' cannot delete its old messages, because {HoldView.TextOf(hold, now)}.",
+                $"Let that consumer run. If it is gone for good, name only the others with `bft topic edit {name} --until-done`.");
+        }
+    }
+
+    private IEnumerable<Finding> Of(string group, GroupTopicStatus topic)
+    {
+        string word = Screen.Quoted(group);
+        if (topic.IsProgressLost)
+        {
+            yield return new Finding("progress-lost", group,
+                $"Retention has deleted the progress of the group '{group}' in '{topic.Topic}', so its workers stop.",
+                $"Decide where it continues, with `bft group reset {word} --topic {Screen.Quoted(topic.Topic.Name)} --from earliest` or `--from latest`.");
+        }
+
+        // One failure is ordinary, and so is the repeat after a crash.
+        if (topic.Failing is [{ Failures: > 1 } worst, ..])
+        {
+            yield return new Finding("failing-job", group,
+                $"The group '{group}' repeats a job, which holds up the later ones with its key. {GroupShowCommand.TextOf(worst, topic, now)}",
+                $"Mend the error that its worker has logged. `bft group show {word}` lists more such jobs.");
+        }
+
+        if (now - topic.WaitingSince > limits.Lag)
+        {
+            bool isWorking = topic.Members.Any(member => member.State == GroupMemberState.Working);
+            yield return new Finding("lag", group,
+                $"A job of '{topic.Topic}' has waited {Amounts.Age(topic.WaitingSince!.Value, now)} for the group '{group}', which has "
+                + $"{Amounts.Number(topic.Open, !topic.IsExact)} open and {Amounts.Number(topic.Running)} running.",
+                isWorking ? "Start more workers." : topic.Failing.Count > 0 ? "Mend its failing jobs, and check that a worker runs." : "Start a worker.");
+        }
+
+        if (topic.DeadLetters is > 0 and long letters)
+        {
+            yield return new Finding("dead-letters", group,
+                $"The group '{group}' has given up {Amounts.Number(letters)} of the jobs of '{topic.Topic}'.",
+                $"Read them with `bft dead list {word}`, and then use `bft dead retry` or `bft dead remove`.");
+        }
+
+        if (cluster.RulesOf(topic.Topic) is var rules && rules.IsAtRisk(BuiltInTopics.Progress + group))
+        {
+            yield return new Finding("jobs-at-risk", group,
+                $"The retention of '{topic.Topic}' can delete jobs that the group '{group}' has not finished.",
+                rules.HowToKeepFor(BuiltInTopics.Progress + group, []));
+        }
+    }
+}

@@ -1,0 +1,34 @@
+using Bft.Configuration;
+using Bft.Crypto;
+using Bft.Protocol.Model;
+
+namespace Bft.Cli.Doctor;
+
+/// <summary>Finds rights that are wider than their owner has set them.</summary>
+internal static class RightChecks
+{
+    private const int NamesShown = 5;
+
+    /// <summary>D5: an entry of cluster.yaml wins over the directory's, so the directory's narrower lists keep nobody out.</summary>
+    public static IEnumerable<Finding> Of(ClusterFile cluster)
+    {
+        foreach (DirectoryTopic entry in cluster.Directory.Topics.Where(entry => Topic.WhyIllegal(entry.Name) is null))
+        {
+            if (cluster.RulesOf(new Topic(entry.Name)) is not { Source: PolicySource.File, Policy: { } applied })
+            {
+                continue;
+            }
+
+            TopicPolicy meant = cluster.Rules.Policies.PolicyOf(entry);
+            PublicKey[] extra = [.. applied.Publishers.Except(meant.Publishers).Union(applied.Readers.Except(meant.Readers))];
+            if (extra.Length > 0)
+            {
+                string names = string.Join(", ", extra.Select(cluster.LabelOf).Order(StringComparer.Ordinal).Take(NamesShown));
+                yield return new Finding("wider-rights", entry.Name,
+                    $"The entry '{applied.Pattern}' in cluster.yaml overrides the directory's entry '{entry.Name}', and gives more rights to "
+                    + $"{names}{(extra.Length > NamesShown ? " and others" : "")}.",
+                    "Remove or narrow that entry in every cluster.yaml, and reload the witnesses.");
+            }
+        }
+    }
+}

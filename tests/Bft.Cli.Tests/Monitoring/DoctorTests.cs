@@ -1,0 +1,120 @@
+using System.Security.Cryptography;
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using Bft.Cli.Tests.Support;
+
+namespace Bft.Cli.Tests.Monitoring;
+
+/// <summary>Each test puts a real cluster into some states, and follows the advice that `bft doctor` then gives.</summary>
+[Trait("Category", "CI")]
+public sealed class DoctorTests : IDisposable
+{
+    private readonly TestCluster _cluster = new();
+
+    public void Dispose() => _cluster.Dispose();
+
+    [Fact]
+    public async Task Witnesses_that_are_down_are_named_and_the_code_tells_whether_a_quorum_is_left()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await ExpectAsync(ExitCode.Ok);
+
+        _cluster.Stop(3);
+        Assert.Equal("witness 3", (await ExpectAsync(ExitCode.Findings, "witness-down"))[0].GetProperty("subject").GetString());
+        _cluster.Stop(2);
+        await ExpectAsync(ExitCode.UnderQuorum, "no-quorum", "witness-down", "witness-down");
+
+        await _cluster.StartAsync(2, 3);
+        await ExpectAsync(ExitCode.Ok);
+    }
+
+    [Fact]
+    public async Task A_job_that_blocks_its_key_is_named_until_it_is_handled_and_a_delayed_one_is_no_lag()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await _cluster.OkAsync("publish", "jobs", "next month", "--delay", "30d");
+        string bad = PositionOf(await _cluster.OkAsync("publish", "jobs", "bad", "--key", "k", "--json"));
+        await _cluster.OkAsync("publish", "jobs", "behind", "--key", "k");
+        await _cluster.RunAsync("consume", "jobs", "-g", "mill", "-n", "2", "--retry-delay", "1s", "--exec", "false");
+
+        JsonElement[] findings = await ExpectAsync(ExitCode.Findings, "failing-job", "lag");
+        Assert.Contains($"{bad} of 'jobs' has failed 2 times", findings[0].GetProperty("problem").GetString(), StringComparison.Ordinal);
+        Assert.Contains($"The job {bad} of 'jobs' has failed 2 times", (await _cluster.OkAsync("group", "show", "mill")).Output, StringComparison.Ordinal);
+
+        await _cluster.RunAsync("consume", "jobs", "-g", "mill", "-n", "2", "--max-deliver", "3", "--exec", "grep behind");
+        JsonElement dead = (await ExpectAsync(ExitCode.Findings, "dead-letters"))[0];
+        Assert.Contains("bad", (await _cluster.OkAsync(CommandsOf(dead).First())).Output, StringComparison.Ordinal);
+        await _cluster.OkAsync("dead", "remove", "mill", "--all");
+        await ExpectAsync(ExitCode.Ok);
+
+        await _cluster.OkAsync("topic", "add", "jobs", "--publish", "*", "--read", "*", "--retain-age", "90d", "--yes");
+        foreach (string[] command in CommandsOf((await ExpectAsync(ExitCode.Findings, "jobs-at-risk"))[0]))
+        {
+            await _cluster.OkAsync(command);
+        }
+
+        await ExpectAsync(ExitCode.Ok);
+    }
+
+    [Fact]
+    public async Task A_consumer_that_never_runs_and_the_share_that_it_fills_are_named()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await _cluster.OkAsync("group", "add", "mill", "--members", "*");
+        await _cluster.OkAsync("topic", "add", "kept", "--publish", "*", "--read", "*", "--until-done", "mill", "--retain-bytes", "1MB");
+        await _cluster.OkAsync("publish", "kept", "--file", _cluster.Write("large", RandomNumberGenerator.GetBytes(700_000)));
+
+        JsonElement[] findings = await ExpectAsync(ExitCode.Findings, "share", "held-messages");
+        Assert.Contains("because group/mill holds", findings[1].GetProperty("problem").GetString(), StringComparison.Ordinal);
+
+        await _cluster.OkAsync("topic", "edit", "kept", "--retain-bytes", "10MB");
+        await ExpectAsync(ExitCode.Findings, "held-messages");
+        await _cluster.OkAsync("consume", "kept", "-g", "mill", "-n", "1", "--exec", "true");
+        await ExpectAsync(ExitCode.Ok);
+    }
+
+    [Fact]
+    public async Task A_stalled_order_and_rights_that_the_file_overrides_are_named()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await _cluster.OkAsync("client", "add", "orderer");
+        await _cluster.OkAsync("topic", "add", "secret", "--publish", "client", "--read", "client");
+        string sound = await File.ReadAllTextAsync(_cluster.Yaml);
+        await File.WriteAllTextAsync(_cluster.Yaml, sound.Replace("\ntopics:\n", "\ntopics:\n  'sec*': {publish: [client], read: ['*']}\n", StringComparison.Ordinal));
+        JsonElement wider = (await ExpectAsync(ExitCode.Findings, "wider-rights"))[0];
+        Assert.Contains("orderer", wider.GetProperty("problem").GetString(), StringComparison.Ordinal);
+        await File.WriteAllTextAsync(_cluster.Yaml, sound);
+
+        await _cluster.OkAsync("topic", "add", "bids", "--ordered");
+        await _cluster.OkAsync("publish", "bids", "first");
+        await ExpectAsync(ExitCode.Findings, "stalled-order");
+        using BftProcess orderer = BftProcess.Start("order", "run", "--identity", "orderer", "--cluster", _cluster.Yaml);
+        await ExpectAsync(ExitCode.Ok);
+        orderer.Terminate();
+        await orderer.EndAsync();
+    }
+
+    private static string PositionOf(BftResult published) =>
+        $"{published.Events[0].GetProperty("stream")}:{published.Events[0].GetProperty("sequence")}:0";
+
+    /// <summary>The arguments of each command that a finding's advice names.</summary>
+    private static IEnumerable<string[]> CommandsOf(JsonElement finding) =>
+        Regex.Matches(finding.GetProperty("advice").GetString()!, "`bft ([^`]+)`").Select(match => match.Groups[1].Value.Split(' '));
+
+    /// <summary>Waits until exactly these findings come, because the witnesses notice a state only after some seconds.</summary>
+    private async Task<JsonElement[]> ExpectAsync(ExitCode code, params string[] kinds)
+    {
+        for (int look = 1; ; look++)
+        {
+            BftResult result = await _cluster.RunAsync("doctor", "--json", "--lag", "1s", "--hold", "1s");
+            JsonElement[] findings = [.. result.Events.Where(line => line.GetProperty("event").GetString() == "finding")];
+            if (result.ExitCode == (int)code && findings.Select(finding => finding.GetProperty("kind").GetString()).SequenceEqual(kinds))
+            {
+                return findings;
+            }
+
+            Assert.True(look < 40 && result.ExitCode != (int)ExitCode.Usage, $"Expected {string.Join(", ", kinds)}: {result}");
+            await Task.Delay(1000);
+        }
+    }
+}
