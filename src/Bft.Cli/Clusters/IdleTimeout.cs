@@ -12,6 +12,7 @@ internal sealed class IdleTimeout : IAsyncDisposable
     private static readonly TimeSpan SlowFirstAnswer = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StepMax = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan StepWithoutLimitMax = TimeSpan.FromSeconds(2);
 
     private readonly WitnessWatch _watch;
     private readonly CancellationTokenSource _source;
@@ -81,11 +82,22 @@ internal sealed class IdleTimeout : IAsyncDisposable
     {
         BusyLine? line = timeout is { } chosen ? new BusyLine(chosen, _watch.Cluster.Committee) : null;
         long since = 0;
+        long changed = _since;
+        bool wasWaiting = true;
         while (await _timer.WaitForNextTickAsync())
         {
-            // A long wait is checked less often, so that an idle subscriber sleeps.
-            TimeSpan step = _watch.Time.GetElapsedTime(Volatile.Read(ref _since)) / 20;
-            _timer.Period = step < Step ? Step : step > StepMax ? StepMax : step;
+            bool waits = isWaiting();
+            if (waits != wasWaiting)
+            {
+                // A wait is timed from when it is noticed, so that a long step never shortens it.
+                (wasWaiting, changed) = (waits, _watch.Time.GetTimestamp());
+                Volatile.Write(ref _since, changed);
+            }
+
+            // What has lasted long is checked less often, so that an idle subscriber or a worker with a long job sleeps.
+            TimeSpan step = _watch.Time.GetElapsedTime(waits ? Volatile.Read(ref _since) : changed) / 20;
+            TimeSpan longest = timeout is null && _watch.WasReached ? StepWithoutLimitMax : StepMax;
+            _timer.Period = step < Step ? Step : step > longest ? longest : step;
             if (IsUnwanted())
             {
                 WasUnwanted = true;
@@ -93,7 +105,7 @@ internal sealed class IdleTimeout : IAsyncDisposable
                 return;
             }
 
-            if (!isWaiting())
+            if (!waits)
             {
                 OnProgress();
                 continue;
