@@ -56,13 +56,13 @@ public sealed class WitnessWatchTests : IDisposable
     {
         WitnessWatch watch = WatchOfFour();
 
-        foreach (string reason in (string[])["Connection refused.", "Connection refused.", "The key is not listed."])
+        foreach (string reason in (string[])["It was reset.", "Connection refused.", "Connection refused.", "The key is not listed."])
         {
             watch.On(new WitnessLost(new WitnessIndex(1), reason));
         }
 
-        Assert.Equal(
-            ["Lost the connection to witness 1: Connection refused.", "Witness 1 is still unavailable: The key is not listed."], _notes);
+        // The end of a connection is no warning by itself, because each reload of a witness causes one.
+        Assert.Equal(["Witness 1 is unavailable: Connection refused.", "Witness 1 is unavailable: The key is not listed."], _notes);
     }
 
     [Fact]

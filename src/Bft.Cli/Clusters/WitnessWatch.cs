@@ -291,10 +291,15 @@ internal sealed class WitnessWatch(Session session, ClusterFile cluster, Evidenc
         lock (_connections)
         {
             bool wasAnswering = _answering.TryRemove(witness, out _);
-            if ((wasAnswering || _outages.ContainsKey(witness)) && IsNews(_outages, witness, reason))
+            if (wasAnswering)
             {
-                string what = wasAnswering ? $"Lost the connection to witness {witness}" : $"Witness {witness} is still unavailable";
-                Note(LogLevel.Warning, $"{what}: {Sentence(reason)}");
+                // A reload ends calls too, so only a dial that fails is worth a warning.
+                _outages.TryAdd(witness, new FailureCauses());
+                Note(LogLevel.Information, $"Lost the connection to witness {witness}: {Sentence(reason)}");
+            }
+            else if (_outages.ContainsKey(witness) && IsNews(_outages, witness, reason))
+            {
+                Note(LogLevel.Warning, $"Witness {witness} is unavailable: {Sentence(reason)}");
             }
 
             _problems[witness] = reason;

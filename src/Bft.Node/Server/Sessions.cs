@@ -212,9 +212,11 @@ internal sealed class Sessions(NodeIdentity identity, EdgeLimits limits, Connect
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             limiter.Offend(call, Offence.Unfinished, "opened calls without authenticating");
-            throw Refused(StatusCode.Unauthenticated, timeout.Token.IsCancellationRequested
-                ? $"Timed out after {limits.HelloTimeout.TotalSeconds:0} s waiting for the hello."
-                : "The caller hung up before its hello. It has ended just then, or it has another cluster id.");
+
+            // A short command often ends while its call to the slowest witness is opening, which is not worth a line in the log.
+            throw timeout.Token.IsCancellationRequested
+                ? Refused(StatusCode.Unauthenticated, $"Timed out after {limits.HelloTimeout.TotalSeconds:0} s waiting for the hello.")
+                : Refused(StatusCode.Cancelled, "The caller hung up before its hello.");
         }
     }
 }

@@ -41,7 +41,7 @@ internal sealed class SubscribeCall(SubscriptionFeed feed, Signal signal, TimeSp
         }
 
         await writer.WriteAsync(new EndFrame(EndReason.ShuttingDown,
-            "the witness is shutting down; resume at another witness"));
+            "The witness is stopping, or has reloaded its settings."));
     }
 
     private long NextHeartbeatMs() => time.MonotonicMs + (long)Polling.PauseFor(heartbeat, time).TotalMilliseconds;

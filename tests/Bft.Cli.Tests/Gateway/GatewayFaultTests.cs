@@ -54,7 +54,7 @@ public sealed class GatewayFaultTests
         gateway.Process.Terminate();
         BftResult result = await gateway.Process.EndAsync();
         Assert.Equal((0, ""), (result.ExitCode, result.Error));
-        Assert.Contains("warning[728]: Lost the connection to witness 2", result.Output, StringComparison.Ordinal);
+        Assert.Contains("warning[728]: Witness 2 is unavailable", result.Output, StringComparison.Ordinal);
 
         async Task TakeAsync(RawMqtt reader)
         {
