@@ -16,6 +16,7 @@ internal sealed class Ballast(FileDisk disk, ILogger log, TimeProvider time, Can
     private readonly Lock _lock = new();
     private readonly CauseLog _waits = new(_ => log.WaitingForRoom(), time);
     private long _bytes;
+    private bool _cannotReserve;
 
     /// <summary>Whether a write waits for room once the ballast is used up. A start fails instead.</summary>
     public bool MayWait { get; set; }
@@ -43,7 +44,7 @@ internal sealed class Ballast(FileDisk disk, ILogger log, TimeProvider time, Can
     {
         lock (_lock)
         {
-            if (_bytes < bytesMax && FreeBytes() > bytesMax && WantedOf(bytesMax, commitBytes) is var wanted && _bytes < wanted * 3 / 4)
+            if (!_cannotReserve && _bytes < bytesMax && FreeBytes() > bytesMax && WantedOf(bytesMax, commitBytes) is var wanted && _bytes < wanted * 3 / 4)
             {
                 Resize(wanted);
             }
@@ -94,7 +95,10 @@ internal sealed class Ballast(FileDisk disk, ILogger log, TimeProvider time, Can
             Remove(Name);
             bytes = Math.Max(0, Math.Min(bytes, FreeBytes() - StepBytes));
             disk.Create(Name, bytes).Dispose();
-            _bytes = bytes;
+
+            // Some file systems, such as ext3 and ZFS, reserve nothing.
+            _cannotReserve = disk.AllocatedBytesOf(Name) < bytes / 2;
+            _bytes = _cannotReserve ? 0 : bytes;
         }
         catch (DiskException)
         {

@@ -68,6 +68,9 @@ internal sealed class FileDisk : IDisk
 
     public IDiskFile Create(string name, long preallocatedBytes = 0) => _platform.Create(PathOf(name), preallocatedBytes);
 
+    /// <summary>Returns the space that a file really takes, or null if the system does not say.</summary>
+    public long? AllocatedBytesOf(string name) => Platform.UsesLinuxCalls ? FileStatus.TryOf(PathOf(name))?.AllocatedBytes : null;
+
     public void Delete(string name) => _platform.Delete(PathOf(name));
 
     public void Rename(string from, string to) => _platform.Rename(PathOf(from), PathOf(to));

@@ -7,7 +7,7 @@ namespace Bft.Storage;
 
 /// <summary>Owner and mode of a file, how many names it has, and which one it is: its number on a device. The framework knows the mode alone.</summary>
 [SupportedOSPlatform("linux")]
-internal readonly partial record struct FileStatus(uint Owner, int Mode, uint Names, ulong Device, ulong Number)
+internal readonly partial record struct FileStatus(uint Owner, int Mode, uint Names, ulong Device, ulong Number, long AllocatedBytes = 0)
 {
     // struct statx has the same layout on every architecture, unlike struct stat.
     private const int StatusBytes = 256;
@@ -15,6 +15,8 @@ internal readonly partial record struct FileStatus(uint Owner, int Mode, uint Na
     private const int OwnerOffset = 20;
     private const int ModeOffset = 28;
     private const int NumberOffset = 32;
+    private const int BlocksOffset = 48;
+    private const int BlockBytes = 512;
     private const int DeviceOffset = 136;
     private const int EmptyPath = 0x1000;
     private const int LinkItself = 0x100;
@@ -62,7 +64,8 @@ internal readonly partial record struct FileStatus(uint Owner, int Mode, uint Na
         BinaryPrimitives.ReadUInt16LittleEndian(status[ModeOffset..]),
         BinaryPrimitives.ReadUInt32LittleEndian(status[NamesOffset..]),
         BinaryPrimitives.ReadUInt64LittleEndian(status[DeviceOffset..]),
-        BinaryPrimitives.ReadUInt64LittleEndian(status[NumberOffset..]));
+        BinaryPrimitives.ReadUInt64LittleEndian(status[NumberOffset..]),
+        BinaryPrimitives.ReadInt64LittleEndian(status[BlocksOffset..]) * BlockBytes);
 
     [LibraryImport("libc", EntryPoint = "statx", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int StatX(SafeFileHandle directory, string path, int flags, uint mask, Span<byte> status);
