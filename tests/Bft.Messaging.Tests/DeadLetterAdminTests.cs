@@ -35,6 +35,12 @@ public sealed class DeadLetterAdminTests : GroupTest
         await StatusAsync(status => status.Open == 0);
         GroupTopicStatus others = await StatusAsync(_ => true, new GroupAdmin(Alice, "workers", new() { DeadLetterTopic = "dead/mill" }));
         Assert.Equal((0, 2), (others.Open, others.DeadLetters));
+
+        // The group's records name its topic of dead letters, also after an operator has written one.
+        GroupAdmin unaided = new(Alice, "workers");
+        await unaided.DropDeadLettersAsync([(await unaided.ListDeadLettersAsync(null, Limit)).Letters[0].Id], Limit);
+        await StatusAsync(status => status.DeadLetters == 1, unaided);
+        Assert.Equal("dead/mill", unaided.DeadLetterTopic.Name);
         await Assert.ThrowsAsync<DeadLetterException>(() => Admin.RetryDeadLettersAsync([one.Id], Limit));
         await Assert.ThrowsAsync<PolicyException>(() => new GroupAdmin(Carol, "mill").DropAllDeadLettersAsync(null, Limit));
     }

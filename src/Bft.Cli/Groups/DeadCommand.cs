@@ -61,7 +61,6 @@ internal static class DeadCommand
 
     private static Func<Session, Task> Running(Func<Session, GroupConnection, Task> run) => GroupConnection.Running((session, group) =>
     {
-        _ = group.Connection.ReadableTopic(group.Admin.DeadLetterTopic.Name);
         _ = session.Get(Topic) is { } topic ? group.Connection.Topic(topic) : default;
         return run(session, group);
     });

@@ -88,7 +88,7 @@ internal static class GroupShowCommand
 
         if (status.Topics.Any(topic => !topic.IsExact))
         {
-            session.Note("Only the first open jobs and dead letters were read, so more may be delayed or dead. --exact reads all.");
+            session.Note("Not all open jobs and dead letters were read, so more may be delayed or dead. --exact reads all that this identity may.");
         }
 
         if (status.UnlistedTopics > 0)

@@ -14,6 +14,8 @@ internal sealed class GroupTopic : IProgressStore
     /// <summary>A part stays well below a batch, so that other records can pass a large snapshot.</summary>
     private const int PartBytesMax = 512 << 10;
 
+    private const string DeadLettersHeader = "dead-letters";
+
     private readonly BftClient _client;
     private readonly Topic _topic;
     private readonly Topic _jobs;
@@ -49,6 +51,9 @@ internal sealed class GroupTopic : IProgressStore
     /// <summary>The patterns of the member that writes here, or null for all jobs.</summary>
     public IReadOnlyList<string>? Subjects { get; init; }
 
+    /// <summary>The topic of dead letters that the records name, so that an operator need not. It is null for the usual one.</summary>
+    public Topic? DeadLetterTopic { get; init; }
+
     /// <summary>U1: the <see cref="SubjectClaim"/> that the owner has given the group, or null if the topic does not name it.</summary>
     public string? NamedClaim => _client.NamedSubjectsOf(_jobs, _topic.Name) is { } named ? SubjectClaim.Of(named is [] ? null : named) : null;
 
@@ -81,6 +86,11 @@ internal sealed class GroupTopic : IProgressStore
         {
             List<Task> certified = [];
             MessageHeader[] headers = [.. SubjectClaim.HeadersOf(record.Claim) ?? [], .. record.Term.Headers];
+            if (DeadLetterTopic is { } letters)
+            {
+                headers = [.. headers, new MessageHeader(DeadLettersHeader, Encoding.UTF8.GetBytes(letters.Name))];
+            }
+
             foreach (Message part in record.Parts.Select(part => new Message(part) { Subject = Subject, Headers = headers }))
             {
                 certified.Add((await _publisher.SendAsync(part, cancellationToken).ConfigureAwait(false)).Certified);
@@ -137,6 +147,12 @@ internal sealed class GroupTopic : IProgressStore
 
     public ValueTask DisposeAsync() => _publisher?.DisposeAsync() ?? ValueTask.CompletedTask;
 
+    private static Topic? DeadLetterTopicIn(in Message record)
+    {
+        string name = Encoding.UTF8.GetString((record.Headers ?? []).FirstOrDefault(header => header.Name == DeadLettersHeader).Value.Span);
+        return name.Length > 0 && Topic.WhyIllegal(name) is null ? new Topic(name) : null;
+    }
+
     private async Task ReadAsync(
         IRecordSink sink, Cursor? start, Cursor head, Func<bool> follows, CancellationToken cancellationToken)
     {
@@ -182,7 +198,7 @@ internal sealed class GroupTopic : IProgressStore
             Delivery next = batch[index];
             GroupMessage message = new(
                 stream, batch.Sequence.Value, next.Message.Subject ?? "", next.Message.Payload, batch.BodyLength / batch.Count,
-                SubjectClaim.In(next.Message), TermHeader.In(next.Message));
+                SubjectClaim.In(next.Message), TermHeader.In(next.Message), DeadLetterTopicIn(next.Message));
             sink.OnMessage(message, (next.Publisher, next.MessagePosition), isLive);
         }
 

@@ -125,7 +125,12 @@ public static class QueueExtensions
 
         DeadLetters.ThrowIfExposed(bus.Client.Cluster, jobs, dead);
         IProgressStore store = options.Group is { } group
-            ? new GroupTopic(bus.Client, jobs, group, isMember: true) { Subjects = options.Subjects, IsForLeader = true }
+            ? new GroupTopic(bus.Client, jobs, group, isMember: true)
+            {
+                Subjects = options.Subjects,
+                IsForLeader = true,
+                DeadLetterTopic = dead.Name == $"dead/{group}" ? null : dead,
+            }
             : new ProgressFile(bus.FolderFor("consumers", jobs, options.Name), options.Name, jobs);
         try
         {

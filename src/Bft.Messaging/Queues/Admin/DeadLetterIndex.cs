@@ -51,6 +51,8 @@ internal sealed class DeadLetterIndex
     public IEnumerable<DeadJob> Jobs =>
         _jobs.Values.Where(job => job.Letter is not null).OrderBy(job => JobId.Of(job.Letter!.Position), JobId.Order);
 
+    public int CountFor(Topic jobs) => _jobs.Values.Count(job => job.Letter?.Topic == jobs);
+
     /// <exception cref="SubscriptionException">This client may not read the topic.</exception>
     public static async Task<DeadLetterIndex> ReadAsync(
         BftClient client, GroupHistory history, Topic topic, long readBytesMax, CancellationToken cancellationToken)

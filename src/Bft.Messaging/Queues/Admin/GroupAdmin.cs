@@ -13,6 +13,7 @@ public sealed class GroupAdmin
     private readonly MessageBus _bus;
     private readonly GroupAdminOptions _options;
     private readonly string _group;
+    private volatile string? _recordedLetters;
 
     /// <exception cref="ArgumentException">The group's name or an option is invalid.</exception>
     public GroupAdmin(MessageBus bus, string group, GroupAdminOptions? options = null)
@@ -28,8 +29,8 @@ public sealed class GroupAdmin
     /// <summary>The group's name. It is the full one, such as mill@acme, once the client has read the directory.</summary>
     public string Group => Client.Cluster.GroupNamed(_group, Client.Identity);
 
-    /// <summary>The topic of its dead letters.</summary>
-    public Topic DeadLetterTopic => new(_options.DeadLetterTopic ?? $"dead/{Group}");
+    /// <summary>The topic of its dead letters. Unless the options name one, it is the one that the last call has found.</summary>
+    public Topic DeadLetterTopic => new(_options.DeadLetterTopic ?? _recordedLetters ?? $"dead/{Group}");
 
     private BftClient Client => _bus.Client;
 
@@ -43,16 +44,19 @@ public sealed class GroupAdmin
         await history.Members.AskTimesAsync(Client, GroupHistory.TopicOf(Group), cancellationToken).ConfigureAwait(false);
         List<Topic> topics = topic is null ? await TopicsOfAsync(history.Log, cancellationToken).ConfigureAwait(false) : [new Topic(topic)];
         int unlisted = topic is null ? history.Log.Subjects.Count() - topics.Count : 0;
-        DeadLetterIndex? dead = Client.Cluster.MayRead(DeadLetterTopic, Client.Identity)
-            ? await DeadLetterIndex.ReadAsync(Client, history, DeadLetterTopic, _options.ReadBytesMax, cancellationToken)
-                .ConfigureAwait(false)
-            : null;
-        Dictionary<Topic, int>? letters = dead?.Jobs.CountBy(job => job.Letter!.Topic).ToDictionary();
+        Dictionary<Topic, DeadLetterIndex> indexes = [];
         List<GroupTopicStatus> statuses = [];
         foreach (Topic jobs in topics)
         {
+            Topic letters = FindLetters(history, jobs.Name);
+            if (!indexes.TryGetValue(letters, out DeadLetterIndex? dead) && Client.Cluster.MayRead(letters, Client.Identity))
+            {
+                dead = indexes[letters] = await DeadLetterIndex.ReadAsync(Client, history, letters, _options.ReadBytesMax, cancellationToken)
+                    .ConfigureAwait(false);
+            }
+
             GroupTopicStatus status = await StatusOfAsync(history, jobs, cancellationToken).ConfigureAwait(false);
-            statuses.Add(status with { DeadLetters = letters?.GetValueOrDefault(jobs), IsExact = status.IsExact && dead?.IsComplete != false });
+            statuses.Add(status with { DeadLetters = dead?.CountFor(jobs), IsExact = status.IsExact && dead?.IsComplete != false });
         }
 
         return new GroupStatus { Topics = statuses, UnlistedTopics = unlisted, MayLackTopics = !history.IsWhole };
@@ -74,7 +78,7 @@ public sealed class GroupAdmin
     /// <exception cref="SubscriptionException">This client may not read the dead letters.</exception>
     public async Task<DeadLetterList> ListDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
     {
-        (_, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
+        (_, DeadLetterIndex index) = await ReadLettersAsync(topic, cancellationToken).ConfigureAwait(false);
         return new DeadLetterList
         {
             Letters = [.. AllOf(index, topic).Select(job => job.Letter!)],
@@ -91,7 +95,7 @@ public sealed class GroupAdmin
     public async Task<DeadLetterDetails> GetDeadLetterAsync(string id, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(id);
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(topic: null, cancellationToken).ConfigureAwait(false);
         DeadLetter letter = index.Find([id])[0].Letter!;
         ReceivedMessage? job = null;
         Action<Delivery> decode = found => job = MessageDecoder.DecodeWhole(_bus, found);
@@ -99,7 +103,7 @@ public sealed class GroupAdmin
             (await OriginalJobs.FindAsync(_bus, history.Group, [letter], decode, cancellationToken).ConfigureAwait(false))[letter.Position];
         if (job is null && !letter.Preview.IsEmpty)
         {
-            TopicStreams streams = new(Client, DeadLetterTopic);
+            TopicStreams streams = new(Client, index.Topic);
             await streams.RefreshAsync(cancellationToken).ConfigureAwait(false);
             await new MessageFetcher(streams).FetchAsync([letter.Position], decode, cancellationToken).ConfigureAwait(false);
         }
@@ -116,8 +120,8 @@ public sealed class GroupAdmin
     public async Task<DeadLetterResult> RetryDeadLettersAsync(IEnumerable<string> ids, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(ids);
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
-        return await ChangesTo(history).RetryAsync(index.Find(ids), isNamed: true, cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(topic: null, cancellationToken).ConfigureAwait(false);
+        return await ChangesTo(history, index).RetryAsync(index.Find(ids), isNamed: true, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Retries every dead letter that a member wrote and whose job is still kept, and reports the others.</summary>
@@ -126,8 +130,8 @@ public sealed class GroupAdmin
     /// <exception cref="MessagingStateException">The group's progress is lost.</exception>
     public async Task<DeadLetterResult> RetryAllDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
     {
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
-        DeadLetterResult result = await ChangesTo(history).RetryAsync(AllOf(index, topic), isNamed: false, cancellationToken)
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(topic, cancellationToken).ConfigureAwait(false);
+        DeadLetterResult result = await ChangesTo(history, index).RetryAsync(AllOf(index, topic), isNamed: false, cancellationToken)
             .ConfigureAwait(false);
         return result with { HasMore = !index.IsComplete, HasWithheld = MayLack(index, topic) };
     }
@@ -140,16 +144,16 @@ public sealed class GroupAdmin
     public async Task<DeadLetterResult> DropDeadLettersAsync(IEnumerable<string> ids, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(ids);
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
-        return await ChangesTo(history).DropAsync(index.Find(ids), cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(topic: null, cancellationToken).ConfigureAwait(false);
+        return await ChangesTo(history, index).DropAsync(index.Find(ids), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Drops every dead letter.</summary>
     /// <inheritdoc cref="RetryAllDeadLettersAsync"/>
     public async Task<DeadLetterResult> DropAllDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
     {
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
-        DeadLetterResult result = await ChangesTo(history).DropAsync(AllOf(index, topic), cancellationToken)
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(topic, cancellationToken).ConfigureAwait(false);
+        DeadLetterResult result = await ChangesTo(history, index).DropAsync(AllOf(index, topic), cancellationToken)
             .ConfigureAwait(false);
         return result with { HasMore = !index.IsComplete, HasWithheld = MayLack(index, topic) };
     }
@@ -161,14 +165,21 @@ public sealed class GroupAdmin
         index.HasWithheld && (topic is null || Topic.WhyIllegal(topic) is not null
             || !Client.Cluster.MayRead(new Topic(topic), Client.Identity) || Client.LastPurgeOf(new Topic(topic)) is not null);
 
-    private async Task<(GroupHistory, DeadLetterIndex)> ReadLettersAsync(CancellationToken cancellationToken)
+    private async Task<(GroupHistory, DeadLetterIndex)> ReadLettersAsync(string? topic, CancellationToken cancellationToken)
     {
         GroupHistory history = await GroupHistory.ReadAsync(_bus, Group, cancellationToken).ConfigureAwait(false);
-        return (history, await DeadLetterIndex.ReadAsync(Client, history, DeadLetterTopic, long.MaxValue, cancellationToken)
+        return (history, await DeadLetterIndex.ReadAsync(Client, history, FindLetters(history, topic), long.MaxValue, cancellationToken)
             .ConfigureAwait(false));
     }
 
-    private DeadLetterChanges ChangesTo(GroupHistory history) => new(_bus, history, DeadLetterTopic);
+    private Topic FindLetters(GroupHistory history, string? jobs)
+    {
+        string? recorded = history.DeadLetterTopicOf(jobs is null || Topic.WhyIllegal(jobs) is not null ? null : new Topic(jobs))?.Name;
+        _recordedLetters = recorded;
+        return new Topic(_options.DeadLetterTopic ?? recorded ?? $"dead/{history.Group}");
+    }
+
+    private DeadLetterChanges ChangesTo(GroupHistory history, DeadLetterIndex index) => new(_bus, history, index.Topic);
 
     /// <summary>Records name a topic only by a hash, so the names come from the witnesses' list.</summary>
     private async Task<List<Topic>> TopicsOfAsync(GroupLog log, CancellationToken cancellationToken)

@@ -3,7 +3,7 @@ namespace Bft.Messaging;
 /// <summary>How a <see cref="GroupAdmin"/> finds and counts a group's jobs.</summary>
 public sealed record GroupAdminOptions
 {
-    /// <summary>The group's <see cref="ConsumeOptions.DeadLetterTopic"/>.</summary>
+    /// <summary>The topic of dead letters to use. By default, it is the <see cref="ConsumeOptions.DeadLetterTopic"/> of the last leader.</summary>
     /// <value>The default is <c>dead/</c> followed by the group.</value>
     public string? DeadLetterTopic { get; init; }
 

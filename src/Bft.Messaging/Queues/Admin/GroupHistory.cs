@@ -13,6 +13,7 @@ internal sealed class GroupHistory : IRecordSink
     private const int SmallChangeBytes = 1024;
 
     private readonly Dictionary<StreamKey, ulong> _floors = []; // bound: the streams of the group's topic
+    private readonly Dictionary<string, (long Term, Topic? Topic)> _deadLetters = []; // by subject; bound: GroupLog.TopicsMax
     private readonly Lock _gate = new();
     private readonly MessageBus _bus;
     private readonly string _group;
@@ -76,6 +77,13 @@ internal sealed class GroupHistory : IRecordSink
 
     public static Topic TopicOf(string group) => new($"group/{group}");
 
+    /// <summary>Returns where the last leader in a topic of jobs has put dead letters, or null for the usual topic.</summary>
+    /// <param name="jobs">The topic. Without it, or without its records, the last leader of any topic counts.</param>
+    public Topic? DeadLetterTopicOf(Topic? jobs) =>
+        jobs is { } topic && _deadLetters.TryGetValue(GroupTopic.SubjectOf(topic), out (long Term, Topic? Topic) own)
+            ? own.Topic
+            : _deadLetters.Values.OrderBy(named => named.Term).LastOrDefault().Topic;
+
     /// <exception cref="MessagingStateException">Retention has deleted progress in the topic.</exception>
     public void ThrowIfLost(Topic jobs)
     {
@@ -121,6 +129,13 @@ internal sealed class GroupHistory : IRecordSink
             _snapshots.OnMessage(message, entry, Math.Min(_bus.Now.ToUnixTimeMilliseconds(), entry.Record?.Member.TimeMs ?? 0));
             Members.OnMessage(source!.Value.Sender, source.Value.Position, message, entry);
             Writers.Add(source.Value.Sender);
+
+            // An operator's record has no term of its own, and repeats the name so that it outlasts the leader's records.
+            long term = message.Term.Own == 0 ? message.Term.Highest : message.Term.Own;
+            if (Log.Knows(message.Subject) && term >= _deadLetters.GetValueOrDefault(message.Subject).Term)
+            {
+                _deadLetters[message.Subject] = (term, message.DeadLetterTopic);
+            }
         }
     }
 
@@ -153,7 +168,7 @@ internal sealed class GroupHistory : IRecordSink
 
     private async Task WriteAsync(Topic jobs, ProgressRecord record, CancellationToken cancellationToken)
     {
-        GroupTopic topic = new(_bus.Client, jobs, _group, isMember: true);
+        GroupTopic topic = new(_bus.Client, jobs, _group, isMember: true) { DeadLetterTopic = DeadLetterTopicOf(jobs) };
         await using (topic.ConfigureAwait(false))
         {
             OutgoingRecord outgoing = new(

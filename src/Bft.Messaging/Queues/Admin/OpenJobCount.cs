@@ -7,7 +7,7 @@ namespace Bft.Messaging;
 /// <summary>Counts the jobs that are open in a topic.</summary>
 /// <remarks>
 /// Only reading a message tells whether it is delayed, expired or a part of a large one. Beyond a limit, the open
-/// messages are not read, and the witnesses' count stands for them.
+/// messages are not read, and the witnesses' count stands for them. The same holds for an admin that may not read its topic.
 /// </remarks>
 internal sealed class OpenJobCount
 {
@@ -54,19 +54,33 @@ internal sealed class OpenJobCount
     public static async Task<OpenJobCount> CountAsync(
         MessageBus bus, Topic topic, string? group, TopicProgress progress, long readBytesMax, CancellationToken cancellationToken)
     {
-        IReadOnlyList<StreamInfo> kept = await bus.Client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
+        IReadOnlyList<StreamInfo> kept = await ListAsync(bus.Client, new Cursor(topic), cancellationToken).ConfigureAwait(false);
         OpenJobCount backlog = new(bus, topic, progress, kept);
         UnfinishedReader reader = new(bus.Client, topic, kept, progress);
         backlog.CountMarks();
         backlog.FindFailing();
-        await backlog.CountParkedAsync(group, cancellationToken).ConfigureAwait(false);
-        await reader.ReadAsync(readBytesMax, backlog.CountMessage, cancellationToken).ConfigureAwait(false);
+        bool isBlind = MayOnlyList(bus.Client, topic);
+        if (!isBlind)
+        {
+            await backlog.CountParkedAsync(group, cancellationToken).ConfigureAwait(false);
+            await reader.ReadAsync(readBytesMax, backlog.CountMessage, cancellationToken).ConfigureAwait(false);
+        }
+
         await backlog.CountUnreadAsync(reader, cancellationToken).ConfigureAwait(false);
         await backlog.FindOldestAsync(cancellationToken).ConfigureAwait(false);
         await backlog.FindWaitingAsync(cancellationToken).ConfigureAwait(false);
-        backlog.IsExact = reader.IsAtEnd;
+        backlog.WaitingSince ??= isBlind ? backlog.Streams.Min(stream => stream.Oldest) : null;
+        backlog.IsExact = isBlind ? backlog.Open == 0 : reader.IsAtEnd;
         return backlog;
     }
+
+    private static bool MayOnlyList(BftClient client, Topic topic) =>
+        client.Cluster.RulesOf(topic) is var rules && !rules.MayRead(client.Identity) && rules.MayList(client.Identity);
+
+    private static Task<IReadOnlyList<StreamInfo>> ListAsync(BftClient client, Cursor from, CancellationToken cancellationToken) =>
+        MayOnlyList(client, from.Topic)
+            ? client.History.GetStreamsAsync(from, cancellationToken)
+            : client.GetStreamsAsync(from.Topic, from, cancellationToken);
 
     private static ulong BatchesIn(JobRange range) => range.To.Sequence - range.From.Sequence;
 
@@ -245,7 +259,7 @@ internal sealed class OpenJobCount
             from.Set(stream, new CursorPosition(new Sequence(first)));
         }
 
-        return (await _client.GetStreamsAsync(_topic, from, cancellationToken).ConfigureAwait(false)).ToDictionary(stream => stream.Stream);
+        return (await ListAsync(_client, from, cancellationToken).ConfigureAwait(false)).ToDictionary(stream => stream.Stream);
     }
 
     private sealed class Tally(StreamInfo kept)

@@ -1,3 +1,5 @@
+using Bft.Protocol.Model;
+
 namespace Bft.Messaging;
 
 /// <summary>A message of a group's topic.</summary>
@@ -8,9 +10,10 @@ namespace Bft.Messaging;
 /// <param name="Bytes">What it counts towards the topic's retention.</param>
 /// <param name="Claim">Its writer's <see cref="SubjectClaim"/>.</param>
 /// <param name="Term">What it says about terms.</param>
+/// <param name="DeadLetterTopic">Where its writer puts dead letters, or null for the usual topic.</param>
 internal readonly record struct GroupMessage(
     StreamKey Stream, ulong Sequence, string Subject, ReadOnlyMemory<byte> Payload, int Bytes, string Claim = SubjectClaim.Any,
-    TermHeader Term = default);
+    TermHeader Term = default, Topic? DeadLetterTopic = null);
 
 /// <summary>What a message turned out to be. For a part of an unfinished record, nothing is set.</summary>
 internal readonly record struct LogEntry(ProgressRecord? Record = null, GroupRecord? Version1 = null, bool IsMalformed = false, Roster? Roster = null);
