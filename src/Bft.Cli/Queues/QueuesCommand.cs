@@ -66,7 +66,7 @@ internal static class QueuesCommand
         }
         else
         {
-            session.Say($"The gateway '{only}' has no report. Only a gateway that serves AMQP publishes one.");
+            session.Say($"The gateway '{only}' has no report. Only a gateway that serves AMQP or TLS publishes one.");
         }
     }
 

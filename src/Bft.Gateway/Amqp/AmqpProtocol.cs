@@ -20,7 +20,8 @@ internal sealed class AmqpProtocol(
 
     public static void AddParts(IServiceCollection parts) => parts
         .AddSingleton<AmqpServer>().AddSingleton<VirtualHosts>().AddSingleton<AmqpClients>().AddSingleton<StatusWriter>()
-        .AddSingleton<RetentionCheck>().AddSingleton<MessageMapping>().AddSingleton<QueueBudget>();
+        .AddSingleton<RetentionCheck>().AddSingleton<MessageMapping>().AddSingleton<QueueBudget>()
+        .AddSingleton<IClientSource>(run => run.GetRequiredService<AmqpClients>());
 
     public void Load()
     {
@@ -40,12 +41,13 @@ internal sealed class AmqpProtocol(
     /// <summary>Runs until the gateway stops, and the clients have gone.</summary>
     public async Task RunAsync()
     {
+        using CancellationTokenSource over = time.StartTimeout(Timeout.InfiniteTimeSpan);
         if (!IsUsed)
         {
+            await (access.Certificate is null || options.IsOnlyPublic ? Task.CompletedTask : ReportCertificateAsync(over));
             return;
         }
 
-        using CancellationTokenSource over = time.StartTimeout(Timeout.InfiniteTimeSpan);
         Task loops = Task.WhenAll(hosts.RunAsync(over.Token), lifetime.Run(TickAsync, over.Token));
         try
         {
@@ -71,7 +73,7 @@ internal sealed class AmqpProtocol(
     private async Task ServeAsync(CancellationTokenSource over)
     {
         using CancellationTokenSource clientsGone = new();
-        Task reporting = lifetime.Run(token => status.RunAsync(clientsGone.Token, token), over.Token);
+        Task reporting = lifetime.Run(token => status.RunAsync(hasQueues: true, clientsGone.Token, token), over.Token);
         await hosts.RecoverAsync(lifetime.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await time.PauseAsync(Timeout.InfiniteTimeSpan, lifetime.Stopping);
         await clients.WhenAllGoneAsync(over.Token).WaitAsync(RunLifetime.StopWait, time, over.Token)
@@ -80,6 +82,14 @@ internal sealed class AmqpProtocol(
         await clientsGone.CancelAsync();
         over.CancelAfter(RunLifetime.StopWait);
         await reporting;
+    }
+
+    private async Task ReportCertificateAsync(CancellationTokenSource over)
+    {
+        await using (lifetime.Stopping.Register(() => over.CancelAfter(RunLifetime.StopWait)))
+        {
+            await lifetime.Run(token => status.RunAsync(hasQueues: false, lifetime.Stopping, token), over.Token);
+        }
     }
 
     private async Task TickAsync(CancellationToken cancellationToken)

@@ -22,6 +22,10 @@ internal sealed record QueueReport(DateTimeOffset Time, bool Running, IReadOnlyL
     /// <summary>A running gateway that has queues repeats its report this often, so an older one shows that it is gone.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(60);
 
+    /// <summary>When the gateway's TLS certificate expires, if it has one.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public DateTimeOffset? CertificateExpiry { get; init; }
+
     /// <summary>Returns null if the bytes are no report.</summary>
     public static QueueReport? TryParse(ReadOnlySpan<byte> json)
     {

@@ -135,6 +135,13 @@ internal sealed class GatewayHost
         _monitoring.Meter.CreateObservableGauge(
             "bft_gateway_active", () => _run?.IsActive == true ? 1 : 0,
             description: "1 while this process serves, and 0 while it is a standby.");
+        if (_access.CertificateExpiry is not null)
+        {
+            _monitoring.Meter.CreateObservableGauge(
+                "bft_gateway_certificate_expiry_timestamp_seconds", () => _access.CertificateExpiry!.Value.ToUnixTimeSeconds(),
+                description: "When its TLS certificate expires.");
+        }
+
         using TelemetryExport? telemetry = TelemetryExport.Start(
             "bft-gateway", null, _monitoring.Meter, _options.Metrics is not null, _options.Collector, _monitoring.Log.TelemetryFailed);
         await using WebApplication? metrics = await MetricsServer.StartAsync(_options.Metrics, telemetry, Probe);

@@ -25,7 +25,7 @@ internal static class RunParts
         parts.AddSingleton<IRunLoop, TopicWatch>();
 
         parts.AddSingleton<TopicWriter>().AddSingleton<LargeMessageRoom>().AddSingleton<OwnPositions>();
-        parts.AddSingleton<Listeners>().AddSingleton<UploadBudget>();
+        parts.AddSingleton<Listeners>().AddSingleton<UploadBudget>().AddSingleton<ClientList>();
 
         parts.AddSingleton<GatewayRun>().AddSingleton<Readiness>();
         parts.AddSingleton<IRunLoop, SettingsWatch>().AddSingleton<IRunLoop, Tidying>();

@@ -46,6 +46,9 @@ internal sealed record MailLinks(string Ack);
 /// <summary>The fields before a job's own.</summary>
 internal sealed record JobLinks(string Ack, string Nak, string Job);
 
+/// <summary>The next page begins after the id <paramref name="Next"/>.</summary>
+internal sealed record ClientsAnswer(ClientRow[] Clients, string? Next);
+
 internal sealed record PlainEvent(string Event);
 
 internal sealed record GapEvent(
@@ -69,6 +72,7 @@ internal sealed record MessageEvent(
 [JsonSerializable(typeof(VerifiedAnswer))]
 [JsonSerializable(typeof(MailLinks))]
 [JsonSerializable(typeof(JobLinks))]
+[JsonSerializable(typeof(ClientsAnswer))]
 [JsonSerializable(typeof(PlainEvent))]
 [JsonSerializable(typeof(GapEvent))]
 [JsonSerializable(typeof(LargeEvent))]

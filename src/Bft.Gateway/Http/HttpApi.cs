@@ -13,7 +13,7 @@ namespace Bft.Gateway;
 internal sealed class HttpApi(
     RequestGuard guard, RequestBodies bodies, TopicRights rights, EventStreams events, Mailboxes mailboxes, Queues queues, Proofs proofs,
     ReceiptCheck receipts, IWebSocketServer webSockets, TopicWriter writer, OwnPositions positions, DirectoryWatch directory,
-    GatewayOptions options, RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
+    ClientRoutes clients, GatewayOptions options, RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
 {
     private const string RepeatAdvice = "It may still be delivered, so repeat it with the same Idempotency-Key.";
 
@@ -131,6 +131,9 @@ internal sealed class HttpApi(
             ("POST", "inbox", "accept-gaps") => mailboxes.AcceptGapsAsync(http, user),
             ("POST", "inbox", { }) => CallAsync(http, (body, token) => mailboxes.AckAsync(http, user, name, body, token)),
             ("POST", "verify", null) => receipts.VerifyAsync(http),
+            ("GET", "clients", null) => clients.ListAsync(http, user),
+            ("DELETE", "clients", null) => clients.RemoveAsync(http, user),
+            (_, "clients", null) => throw NotAllowed("GET, DELETE"),
             (_, "topics" or "proofs", { }) => throw NotAllowed("GET, POST"),
             (_, "cursors", { }) => throw NotAllowed("POST, DELETE"),
             (_, "mailboxes" or "requests" or "inbox" or "queues" or "jobs", { }) or (_, "verify", null) =>

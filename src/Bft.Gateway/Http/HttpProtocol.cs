@@ -13,7 +13,8 @@ internal sealed class HttpProtocol(
     public static void AddParts(IServiceCollection parts) => parts
         .AddSingleton<HttpServer>().AddSingleton<HttpApi>().AddSingleton<RequestGuard>().AddSingleton<RequestBodies>()
         .AddSingleton<TopicRights>().AddSingleton<EventStreams>().AddSingleton<EventIds>().AddSingleton<NamedCursors>()
-        .AddSingleton<Mailboxes>().AddSingleton<Queues>().AddSingleton<Proofs>().AddSingleton<ReceiptCheck>();
+        .AddSingleton<Mailboxes>().AddSingleton<Queues>().AddSingleton<Proofs>().AddSingleton<ReceiptCheck>()
+        .AddSingleton<ClientRoutes>().AddSingleton<IClientSource>(run => run.GetRequiredService<NamedCursors>());
 
     public void Load()
     {

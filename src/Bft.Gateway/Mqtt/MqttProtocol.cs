@@ -15,7 +15,7 @@ internal sealed class MqttProtocol(
         .AddSingleton<MqttServer>().AddSingleton<IWebSocketServer>(run => run.GetRequiredService<MqttServer>())
         .AddSingleton<Broker>().AddSingleton<Router>().AddSingleton<Subscriptions>().AddSingleton<QueueMemory>()
         .AddSingleton<SessionFactory>().AddSingleton<SavedSessions>().AddSingleton<MessageMap>()
-        .AddSingleton<Wills>().AddSingleton<WillPublisher>().AddSingleton<EarlierMessages>();
+        .AddSingleton<Wills>().AddSingleton<WillPublisher>().AddSingleton<EarlierMessages>().AddSingleton<IClientSource, SessionList>();
 
     public void Load()
     {

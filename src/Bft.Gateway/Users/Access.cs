@@ -29,6 +29,8 @@ internal sealed class Access
 
     public SslStreamCertificateContext? Certificate => _certificate;
 
+    public DateTimeOffset? CertificateExpiry => _certificate?.TargetCertificate.NotAfter.ToUniversalTime();
+
     /// <summary>Reads a certificate with its key, followed by its chain.</summary>
     /// <exception cref="FormatException">The files cannot be used.</exception>
     public static X509Certificate2Collection LoadCertificates(string certificate, string key)

@@ -7,10 +7,13 @@ namespace Bft.Gateway;
 internal sealed record User(string Name, IReadOnlyList<string> Publish, IReadOnlyList<string> Read)
 {
     /// <summary>Everybody, on a gateway without a users file.</summary>
-    public static User Anonymous { get; } = new("", ["*"], ["*"]);
+    public static User Anonymous { get; } = new("", ["*"], ["*"]) { IsOperator = true };
 
     /// <summary>Whether it may set any user-id in an AMQP message, as a shovel must.</summary>
     public bool IsImpersonator { get; init; }
+
+    /// <summary>Whether it may list and remove the connections, sessions and cursors of all users.</summary>
+    public bool IsOperator { get; init; }
 
     /// <summary>The hash of the password with which this user logs in.</summary>
     public string Password { get; init; } = "";

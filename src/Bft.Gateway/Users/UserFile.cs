@@ -46,15 +46,11 @@ internal sealed class UserFile
         UserFile file = new();
         foreach (YamlNode node in yaml.Sequence(yaml.Fields(root, ["users"], "the users file").Required("users"), "users"))
         {
-            YamlFields fields = yaml.Fields(node, ["name", "password", "publish", "read", "impersonator"], "a user");
+            YamlFields fields = yaml.Fields(node, ["name", "password", "publish", "read", "impersonator", "operator"], "a user");
             User user = new(yaml.Text(fields.Required("name")), Patterns(fields["publish"], "publish"), Patterns(fields["read"], "read"))
             {
-                IsImpersonator = fields["impersonator"] is { } flag && yaml.Text(flag) switch
-                {
-                    "true" or "True" or "TRUE" => true,
-                    "false" or "False" or "FALSE" => false,
-                    _ => throw yaml.Fault(flag, "impersonator must be true or false."),
-                },
+                IsImpersonator = Flag(fields["impersonator"], "impersonator"),
+                IsOperator = Flag(fields["operator"], "operator"),
             };
             PasswordHash hash = PasswordHash.Parse(yaml.Text(fields.Required("password")))
                 ?? throw yaml.Fault(fields.Required("password"), "the password must be a hash. Make one with `bft gateway password`.");
@@ -65,6 +61,13 @@ internal sealed class UserFile
         }
 
         return file;
+
+        bool Flag(YamlNode? flag, string key) => flag is not null && yaml.Text(flag) switch
+        {
+            "true" or "True" or "TRUE" => true,
+            "false" or "False" or "FALSE" => false,
+            _ => throw yaml.Fault(flag, $"{key} must be true or false."),
+        };
 
         string[] Patterns(YamlNode? list, string key) => list is null ? [] : [.. yaml.Sequence(list, key).Select(item =>
             yaml.Text(item) is var pattern && pattern.AsSpan(..^1).Contains('*') || pattern.AsSpan().ContainsAny('#', '+')

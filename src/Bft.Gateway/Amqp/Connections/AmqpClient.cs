@@ -60,6 +60,8 @@ internal sealed class AmqpClient
 
     public string Login { get; }
 
+    public required string Address { get; init; }
+
     /// <summary>Names it in the log.</summary>
     public required string Name { get; init; }
 

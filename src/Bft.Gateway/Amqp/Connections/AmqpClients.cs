@@ -1,7 +1,7 @@
 namespace Bft.Gateway.Amqp;
 
 /// <summary>The open connections. Callers must hold the state's lock to add, remove or count them.</summary>
-internal sealed class AmqpClients(IFencing fencing, StateLock stateLock, RunLifetime lifetime)
+internal sealed class AmqpClients(IFencing fencing, StateLock stateLock, RunLifetime lifetime) : IClientSource
 {
     private readonly HashSet<AmqpClient> _open = []; // bound: the limit on connections
     private readonly Signal _left = new();
@@ -9,6 +9,16 @@ internal sealed class AmqpClients(IFencing fencing, StateLock stateLock, RunLife
     public int Count => _open.Count;
 
     public bool IsStopping => lifetime.Stopping.IsCancellationRequested;
+
+    public IEnumerable<(string Id, Func<ClientRow> Describe)> Clients => _open.Select(client => (IdOf(client), (Func<ClientRow>)(() =>
+        new ClientRow(IdOf(client), client.User.Name, client.Address, LastSeen: null, client.State.ConsumerCount, QueuedMessages: 0, []))));
+
+    public bool TryRemove(string id)
+    {
+        AmqpClient? client = _open.FirstOrDefault(one => IdOf(one) == id);
+        client?.End(new AmqpException(ReplyCode.ConnectionForced, "An operator has closed the connection"));
+        return client is not null;
+    }
 
     /// <exception cref="OperationCanceledException">The gateway is stopping.</exception>
     public void Add(AmqpClient client)
@@ -53,4 +63,6 @@ internal sealed class AmqpClients(IFencing fencing, StateLock stateLock, RunLife
             }
         }
     }
+
+    private static string IdOf(AmqpClient client) => $"amqp/{client.Address}";
 }

@@ -22,6 +22,7 @@ internal sealed class AmqpServer(
             new(feed, handshake, input, outbox, Track, clients, mapping, access, writer, fencing, state, stateLock, monitoring, reading.Token)
             {
                 Name = name,
+                Address = transport.Address,
                 End = end,
             };
 

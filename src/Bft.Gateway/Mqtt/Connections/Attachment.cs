@@ -11,6 +11,8 @@ internal sealed class Attachment(PacketWriter writer)
     /// <summary>Is called once, under the state's lock, with the reason that the client should get.</summary>
     public Action<MqttRefusal?> OnEnded { get; set; } = _ => { };
 
+    public string Address { get; init; } = "";
+
     public User User { get; set; } = User.Anonymous;
 
     /// <summary>Whether the client is another broker, which must not get its own messages back.</summary>

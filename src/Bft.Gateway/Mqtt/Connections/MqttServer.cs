@@ -14,7 +14,7 @@ internal sealed class MqttServer(
         Signal room = new();
         PacketCodec codec = new(limits.PacketBytes);
         ConnectionTerms terms = new(transport.Address);
-        Attachment client = new(new PacketWriter(broker, messages, monitoring, codec, transport.Output, room.Set));
+        Attachment client = new(new PacketWriter(broker, messages, monitoring, codec, transport.Output, room.Set)) { Address = transport.Address };
         NewRights rights = new(directory, names, feeds, writer, time, reading.Token);
         using PublishPackets publishes = new(
             client, terms, codec, rights, room, broker, messages, earlier, writer, positions, feeds, names, lifetime, monitoring, time,

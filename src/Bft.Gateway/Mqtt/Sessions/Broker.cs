@@ -41,6 +41,9 @@ internal sealed class Broker(
 
     private bool HasDeadlines => _expiring.Count > 0 || wills.HasDelayed;
 
+    /// <summary>The caller must hold the state's lock.</summary>
+    public IReadOnlyDictionary<string, MqttSession> Sessions => _sessions;
+
     /// <summary>Tells whether a recipient of undelivered messages is a session or a shared group.</summary>
     public static bool IsQueueKey(string recipient) =>
         recipient.Split('/', 2) is [var kind, _] && (kind == MqttSession.Kind.Name || kind == SharedGroup.Kind);
@@ -416,6 +419,14 @@ internal sealed class Broker(
         {
             group.Queue.OnPurged(kept, counter, []);
         }
+    }
+
+    /// <summary>Ends a session with its connection. The caller must hold the state's lock.</summary>
+    public void Expel(MqttSession session)
+    {
+        monitoring.OnSessionAbandoned(session.ClientId, "an operator has removed it");
+        End(session.Client, new MqttRefusal(Reason.NotAuthorized, "An operator has removed the session."));
+        Remove(session);
     }
 
     public void OnUsersChanged()

@@ -60,6 +60,9 @@ internal sealed class DeliveryQueue(
 
     public bool IsEmpty => _waiting.Count == 0 && !HasReturned && !(_ranges?.Count > 0);
 
+    /// <summary>The messages that it has in memory.</summary>
+    public int QueuedMessages => _waiting.Count + (_returned?.Count ?? 0);
+
     public bool HasUndelivered => undelivered.HasFor(key);
 
     public bool HasReturned => _returned?.Count > 0;
