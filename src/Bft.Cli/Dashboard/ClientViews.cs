@@ -23,7 +23,7 @@ internal static class ClientViews
             return new MissingAnswer($"The cluster has no client named “{PlainText.Escape(name)}”.");
         }
 
-        RightRow[] rights = [.. RightsOf(cluster, found).Take(RowsMax + 1)];
+        ClientRight[] rights = [.. new ClientRights(cluster, found).Entries.Take(RowsMax + 1)];
         TopicPage running = await client.GetTopicsAsync(BuiltInTopics.Progress, null, BftClient.TopicsPerPageMax, cancellationToken);
         string[] groups = [.. GroupsOf(cluster, found, running).Take(RowsMax + 1)];
         return new ClientAnswer(
@@ -38,21 +38,6 @@ internal static class ClientViews
             Groups: groups.Take(RowsMax),
             HasMoreGroups: groups.Length > RowsMax,
             Mailbox: await MailboxAsync(client, time, BuiltInTopics.Inbox + found.Name, cancellationToken));
-    }
-
-    private static IEnumerable<RightRow> RightsOf(ClusterFile cluster, ClientEntry client)
-    {
-        foreach ((DirectoryTopic entry, PolicySource source) in EntryFields.TopicsOf(cluster))
-        {
-            // One entry can override another of the same name, so a single topic is judged as the witnesses judge it.
-            TopicPolicy? policy = entry.Name.EndsWith('*') ? cluster.Rules.Policies.PolicyOf(entry) : cluster.PolicyFor(new Topic(entry.Name));
-            bool mayPublish = policy?.Publishers.Contains(client.Key) == true;
-            bool mayRead = policy?.Readers.Contains(client.Key) == true;
-            if (mayPublish || mayRead)
-            {
-                yield return new RightRow(entry.Name, mayPublish, mayRead, EntryFields.NameOf(source));
-            }
-        }
     }
 
     /// <summary>A group under a wide entry is declared nowhere, so only its progress shows that it exists.</summary>

@@ -83,6 +83,8 @@ internal sealed class DashboardApi(BftClient client, TimeProvider time) : IAsync
         ? position
         : throw new BadHttpRequestException("The position must have the form STREAM:BATCH:MESSAGE.");
 
+    private static int PageIn(HttpRequest request) => int.TryParse(request.Query["page"], CultureInfo.InvariantCulture, out int page) ? page : 1;
+
     private static int CountIn(HttpRequest request) =>
         int.TryParse(request.Query["count"], CultureInfo.InvariantCulture, out int count) && count is > 0 and <= TopicViews.MessagesMax
             ? count
@@ -103,7 +105,9 @@ internal sealed class DashboardApi(BftClient client, TimeProvider time) : IAsync
             client, time, TextIn(request, "gateway"), TextIn(request, "vhost"), TextIn(request, "queue"), cancellationToken),
         ("GET", "/api/directory") => await _directory.PageAsync(request.Query["filter"].ToString(), cancellationToken),
         ("GET", "/api/groups") => await _groups.PageAsync(cancellationToken),
-        ("GET", "/api/dead") => await _groups.DeadLettersAsync(request.Query["group"].ToString(), cancellationToken),
+        ("GET", "/api/dead") => await _groups.DeadLettersAsync(TextIn(request, "group"), PageIn(request), cancellationToken),
+        ("GET", "/api/letter") => await _groups.DeadLetterAsync(TextIn(request, "group"), TextIn(request, "letter"), cancellationToken),
+        ("GET", "/api/message") => await _topics.MessageAsync(TopicIn(request), PositionIn(request), cancellationToken),
         ("GET", "/api/queues") => await QueueViews.PageAsync(client, time, cancellationToken),
         ("GET", "/api/messages") => await _topics.MessagesAsync(TopicIn(request), CountIn(request), cancellationToken),
         ("GET", "/api/receipt") => await _topics.ReceiptAsync(

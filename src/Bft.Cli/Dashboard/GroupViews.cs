@@ -12,10 +12,8 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
 {
     private const string Prefix = "group/";
 
-    /// <summary>Each group costs calls to the witnesses, so the page shows at most this many.</summary>
-    private const int GroupsMax = 16;
-
-    private const int DeadLettersMax = 100;
+    private const int GroupsAtOnce = 4;
+    private const int DeadLettersPerPage = 100;
 
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1), Limit = TimeSpan.FromSeconds(25);
 
@@ -40,10 +38,10 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
     public async Task<GroupsAnswer> PageAsync(CancellationToken cancellationToken)
     {
         (GroupReading[] groups, bool hasMore) = await ReadAsync(cancellationToken);
-        return new GroupsAnswer(hasMore, groups.Select(ViewOf));
+        return new GroupsAnswer(hasMore, groups.OrderByDescending(TroubleOf).Select(ViewOf));
     }
 
-    /// <summary>Reads one group by itself, because the shared reading has only the first groups.</summary>
+    /// <summary>Reads one group by itself, so that its page does not wait for the others.</summary>
     public async Task<Answers.Answer> OneAsync(string name, CancellationToken cancellationToken)
     {
         ClusterFile cluster = await DirectoryViews.PresentAsync(client, cancellationToken);
@@ -63,11 +61,15 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
         return ViewOf(reading) with { Allowed = entry.Publishers };
     }
 
-    public async Task<DeadLettersAnswer> DeadLettersAsync(string group, CancellationToken cancellationToken)
+    /// <summary>Returns a page of dead letters, with each writer's newest first.</summary>
+    public async Task<DeadLettersAnswer> DeadLettersAsync(string group, int page, CancellationToken cancellationToken)
     {
         await using MessageBus bus = client.CreateBus();
         DeadLetterList list = await new GroupAdmin(bus, group).ListDeadLettersAsync(null, cancellationToken);
-        return new DeadLettersAnswer(list.Letters.Count, list.Letters.Take(DeadLettersMax).Select(letter => new DeadLetterRow(
+        int pages = Math.Max(1, (list.Letters.Count + DeadLettersPerPage - 1) / DeadLettersPerPage);
+        page = Math.Clamp(page, 1, pages);
+        IEnumerable<DeadLetter> shown = list.Letters.Reverse().Skip((page - 1) * DeadLettersPerPage).Take(DeadLettersPerPage);
+        return new DeadLettersAnswer(list.Letters.Count, page, pages, shown.Select(letter => new DeadLetterRow(
             Id: letter.Id,
             Topic: PlainText.Escape(letter.Topic.Name),
             ExactTopic: letter.Topic.Name,
@@ -76,6 +78,29 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
             Deliveries: letter.Deliveries,
             Job: DeadLetterView.PreviewOf(letter),
             Reason: PlainText.Escape(DeadLetterView.ReasonOf(letter)))));
+    }
+
+    public async Task<Answers.Answer> DeadLetterAsync(string group, string id, CancellationToken cancellationToken)
+    {
+        await using MessageBus bus = client.CreateBus();
+        try
+        {
+            DeadLetterDetails details = await new GroupAdmin(bus, group).GetDeadLetterAsync(id, cancellationToken);
+            return new DeadLetterAnswer(
+                DeadLetterView.FieldsOf(details).Select(field => new[] { field.Name, PlainText.Escape(field.Text) }), DeadLetterView.PayloadOf(details));
+        }
+        catch (DeadLetterException error)
+        {
+            return new MissingAnswer(error.Message);
+        }
+    }
+
+    /// <summary>The list begins with the groups that need an operator most.</summary>
+    private static (bool IsStopped, int Failing, long Dead, long Waiting) TroubleOf(GroupReading group)
+    {
+        IReadOnlyList<GroupTopicStatus> topics = group.Status?.Topics ?? [];
+        return (topics.Any(topic => topic.IsProgressLost), topics.Sum(topic => topic.Failing.Count),
+            topics.Sum(topic => topic.DeadLetters ?? 0), topics.Sum(topic => topic.Open - topic.Delayed));
     }
 
     private GroupAnswer ViewOf(GroupReading group) => new(
@@ -95,6 +120,7 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
         Delayed: topic.Delayed,
         DeadLetters: topic.DeadLetters,
         OldestSeconds: (time.GetUtcNow() - topic.Oldest)?.TotalSeconds,
+        Failing: topic.Failing.Select(job => PlainText.Escape(GroupShowCommand.TextOf(job, topic, time.GetUtcNow()))),
         Members: topic.Members.Select(member => new MemberRow(
             Name: PlainText.Escape(GroupShowCommand.NameOf(member)),
             Client: member.Name,
@@ -126,11 +152,11 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
         long begun = time.GetTimestamp();
         using CancellationTokenSource limit = time.StartTimeout(Limit);
         await using MessageBus bus = client.CreateBus();
-        TopicPage page = await client.GetTopicsAsync(Prefix, null, GroupsMax, limit.Token);
+        TopicPage page = await client.GetTopicsAsync(Prefix, null, BftClient.TopicsPerPageMax, limit.Token);
         List<GroupReading> groups = [];
-        foreach (string name in GroupReading.NamesIn(page.Topics, client.Cluster))
+        foreach (string[] names in GroupReading.NamesIn(page.Topics, client.Cluster).Chunk(GroupsAtOnce))
         {
-            groups.Add(await GroupReading.ReadAsync(bus, name, limit.Token));
+            groups.AddRange(await Task.WhenAll(names.Select(name => GroupReading.ReadAsync(bus, name, limit.Token))));
         }
 
         long now = time.GetTimestamp();

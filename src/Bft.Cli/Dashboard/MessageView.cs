@@ -16,13 +16,13 @@ internal static class MessageView
     private const int PreviewBytes = 2048;
 
     /// <summary>Describes a message whose receipt the page offers, which must say what else that receipt reveals.</summary>
-    public static MessageRow Of(in Delivery delivery, ClusterFile cluster) =>
-        Of(ShownMessage.Of(delivery), delivery.Batch.Certificate, cluster) with
+    public static MessageRow Of(in Delivery delivery, ClusterFile cluster, int shownBytes = PreviewBytes) =>
+        Of(ShownMessage.Of(delivery), delivery.Batch.Certificate, cluster, shownBytes) with
         {
             Neighbours = delivery.Batch.NeighboursOf(delivery.Position).Count,
         };
 
-    public static MessageRow Of(in ShownMessage shown, VerifiedCertificate certificate, ClusterFile cluster)
+    public static MessageRow Of(in ShownMessage shown, VerifiedCertificate certificate, ClusterFile cluster, int shownBytes = PreviewBytes)
     {
         Message message = shown.Message;
         _ = Envelope.Read(message, out Envelope envelope);
@@ -47,6 +47,9 @@ internal static class MessageView
             Signers: [.. certificate.Certificate.Entries.Select(entry => entry.Witness.Value)],
             CertifiedBatch: certificate.Batch.Sequence.ToString(),
             CertifiedDigest: certificate.Batch.Digest.ToString());
+
+        // Control characters and marks that reverse the text's direction are shown as codes.
+        string TextOf(ReadOnlySpan<byte> bytes) => PayloadText.Preview(bytes, shownBytes, PayloadText.WithLineEnds);
     }
 
     /// <summary>Returns the messages with the times at which the witnesses say that they stored them.</summary>
@@ -74,7 +77,4 @@ internal static class MessageView
 
     private static string? PositionOf(MessagePosition message, OrderPlaces places) =>
         places.PositionOf(BatchOf(message)) is { } batch ? new OrderPosition(batch, message.Index).ToString() : null;
-
-    /// <summary>Control characters and marks that reverse the text's direction are shown as codes.</summary>
-    private static string TextOf(ReadOnlySpan<byte> bytes) => PayloadText.Preview(bytes, PreviewBytes, PayloadText.WithLineEnds);
 }

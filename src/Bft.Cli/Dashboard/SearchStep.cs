@@ -75,6 +75,8 @@ internal sealed class SearchStep(string text, ClusterFile cluster)
             ?? In("subject", message.Subject)
             ?? In("key", Encoding.UTF8.GetString(message.Key.Span))
             ?? In("id", envelope.Id)
+            ?? (message.Headers ?? []).Select(header => In("header", $"{header.Name}: {Encoding.UTF8.GetString(header.Value.Span)}"))
+                .FirstOrDefault(match => match is not null)
             ?? In("sender", cluster.NameOf(delivery.Publisher))
             ?? In("sender", text.Length >= KeyDigitsMin ? delivery.Publisher.ToString() : null);
         if (found is null && (!isReadable || envelope.IsLarge))

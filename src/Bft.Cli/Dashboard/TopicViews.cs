@@ -87,7 +87,22 @@ internal sealed class TopicViews(BftClient client, TimeProvider time)
         return await MessageView.ListAsync(client, topic, messages, cancellationToken);
     }
 
+    /// <summary>Returns one message with all of its payload.</summary>
+    public async Task<MessagesAnswer> MessageAsync(Topic topic, MessagePosition position, CancellationToken cancellationToken)
+    {
+        MessageRow view = await ReadOneAsync(
+            topic, position, batch => MessageView.Of(batch[position.Index], client.Cluster, shownBytes: int.MaxValue), cancellationToken);
+        return await MessageView.ListAsync(client, topic, [(position, view)], cancellationToken);
+    }
+
     public async Task<Download> ReceiptAsync(Topic topic, MessagePosition position, bool withNeighbours, CancellationToken cancellationToken)
+    {
+        Receipt receipt = await ReadOneAsync(
+            topic, position, batch => withNeighbours ? batch.ToReceiptWithNeighbours(position.Index) : batch.ToReceipt(position.Index), cancellationToken);
+        return new Download($"{position.Stream.ToString()[..8]}-{position.Sequence}-{position.Index}.receipt", receipt.Encode());
+    }
+
+    private async Task<T> ReadOneAsync<T>(Topic topic, MessagePosition position, Func<DeliveredBatch, T> take, CancellationToken cancellationToken)
     {
         Cursor start = new(topic), end = new(topic);
         foreach (StreamInfo stream in await client.GetStreamsAsync(topic, null, cancellationToken))
@@ -101,8 +116,10 @@ internal sealed class TopicViews(BftClient client, TimeProvider time)
         await using Subscription one = await client.SubscribeAsync(topic, options, cancellationToken);
         await foreach (DeliveredBatch batch in one.ReadBatchesAsync(cancellationToken))
         {
-            Receipt receipt = withNeighbours ? batch.ToReceiptWithNeighbours(position.Index) : batch.ToReceipt(position.Index);
-            return new Download($"{position.Stream.ToString()[..8]}-{position.Sequence}-{position.Index}.receipt", receipt.Encode());
+            if (position.Index < batch.Count)
+            {
+                return take(batch);
+            }
         }
 
         throw new BadHttpRequestException("The witnesses do not have this message. Retention may have deleted it.", StatusCodes.Status404NotFound);

@@ -58,6 +58,16 @@ internal static class ClientCommand
                 Takes = [.. DirectoryRun.ToRead],
                 Examples = "Examples:\n  bft client list --json",
             },
+            new Subcommand("connections", "List the clients that are connected to the witnesses.", ConnectedClients.ShowAsync)
+            {
+                Takes = [Options.Cluster, Options.Identity, Connection.AnswerTime, .. HostOptions.OfClient],
+                Examples = """
+                    Examples:
+                      bft client connections --identity admin
+
+                    An admin sees the clients of its organisation, and any other key sees itself. The exit codes are those of `bft status`.
+                    """,
+            },
             new Subcommand("show", "Show a client's key, rates, rights and groups.", DirectoryRun.Reading(Show))
             {
                 Takes = [Name, .. DirectoryRun.ToRead],
@@ -231,11 +241,13 @@ internal static class ClientCommand
         ClientEntry client = cluster.ClientNamed(session.Get(Name), self)
             ?? throw new DirectoryException($"There is no client '{session.Get(Name)}'. `bft client list` shows the names.");
         bool IsIn(IReadOnlyList<string> list) => list.Any(item => DirectoryNames.Means(item, client));
-        DirectoryTopic[] topics = [.. EntryFields.TopicsOf(cluster).Select(one => one.Entry)];
+        ClientRights topics = new(cluster, client);
         IEnumerable<DirectoryEntry> entries = cluster.Directory.EntriesOf(client.Organisation)?.Entries ?? [];
         ClientRightsJson rights = new(
-            Publish: topics.Where(topic => IsIn(topic.Publishers)).Select(topic => topic.Name),
-            Read: topics.Where(topic => IsIn(topic.Readers)).Select(topic => topic.Name),
+            Publish: topics.Granted(right => right.MayPublish),
+            Read: topics.Granted(right => right.MayRead),
+            PublishExcept: topics.Excepted(right => right.MayPublish),
+            ReadExcept: topics.Excepted(right => right.MayRead),
             Groups: cluster.Directory.Groups.Where(group => IsIn(group.Members)).Select(group => group.Name),
             RetiredKeys: entries.OfType<RetiredKey>().Where(old => old.Name == client.Name).Select(old => old.Key.ToString()));
         session.Event(EventOf(cluster, client, rights));
@@ -245,8 +257,8 @@ internal static class ClientCommand
             $"Key: {client.Key}",
             $"Weight: {client.Weight}",
             $"Rates: {EntryFields.RatesOf(client)}",
-            $"May publish: {EntryFields.List(rights.Publish, "none")}",
-            $"May read: {EntryFields.List(rights.Read, "none")}",
+            $"May publish: {topics.TextOf(right => right.MayPublish)}",
+            $"May read: {topics.TextOf(right => right.MayRead)}",
             $"Groups: {EntryFields.List(rights.Groups, "none")}",
             $"Retired keys: {EntryFields.List(rights.RetiredKeys, "none")}",
         ]));

@@ -43,8 +43,12 @@ internal sealed record ClientEvent(
 }
 
 internal sealed record ClientRightsJson(
-    IEnumerable<string> Publish, IEnumerable<string> Read, IEnumerable<string> Groups, IEnumerable<string> RetiredKeys)
-    : JsonPart;
+    IEnumerable<string> Publish,
+    IEnumerable<string> Read,
+    IEnumerable<string> PublishExcept,
+    IEnumerable<string> ReadExcept,
+    IEnumerable<string> Groups,
+    IEnumerable<string> RetiredKeys) : JsonPart;
 
 internal sealed record TopicEntryEvent(
     [property: JsonIgnore] EntryJson Entry,

@@ -34,7 +34,8 @@ internal static class DeadLetterView
         table.Show(session, $"The group '{group}' has no dead letters.");
     }
 
-    public static void ShowDetails(Session session, string group, DeadLetterDetails details)
+    /// <summary>Returns what is known of a letter, apart from its job's payload. The texts are not escaped.</summary>
+    public static IEnumerable<(string Name, string Text)> FieldsOf(DeadLetterDetails details)
     {
         (DeadLetter letter, ReceivedMessage? job) = (details.Letter, details.Job);
         (string Name, string? Text)[] lines =
@@ -46,14 +47,22 @@ internal static class DeadLetterView
             .. (job?.Headers ?? []).Select(header => ("Header", TextOf(header))),
             ("Payload", job is { Error: null } ? Counted.Bytes(job.Length) + (job.IsEncrypted ? ", decrypted" : "") : WhyNoPayload(details)),
         ];
-        session.Answer(TerminalText.Lines(lines.Where(line => !string.IsNullOrEmpty(line.Text)).Select(line => $"{line.Name + ":",-12}{line.Text}")));
-        if (job is { Error: null, Length: > 0 })
+        return lines.Where(line => !string.IsNullOrEmpty(line.Text)).Select(line => (line.Name, line.Text!));
+    }
+
+    public static string? PayloadOf(DeadLetterDetails details) =>
+        details.Job is { Error: null, Length: > 0 } job ? PayloadText.WithLineEnds(job.Payload.Span) : null;
+
+    public static void ShowDetails(Session session, string group, DeadLetterDetails details)
+    {
+        session.Answer(TerminalText.Lines(FieldsOf(details).Select(line => $"{line.Name + ":",-12}{line.Text}")));
+        if (PayloadOf(details) is { } payload)
         {
-            session.Answer(TerminalText.Lines(["", .. PayloadText.WithLineEnds(job.Payload.Span).ReplaceLineEndings("\n").TrimEnd('\n').Split('\n')]));
+            session.Answer(TerminalText.Lines(["", .. payload.ReplaceLineEndings("\n").TrimEnd('\n').Split('\n')]));
         }
 
-        DeadLetterDetailsJson more = new(details.WhyNotRetryable, details.IsLarge, job is null ? null : new ContentJson(job));
-        session.Event(EventOf(group, letter, more));
+        DeadLetterDetailsJson more = new(details.WhyNotRetryable, details.IsLarge, details.Job is { } job ? new ContentJson(job) : null);
+        session.Event(EventOf(group, details.Letter, more));
     }
 
     private static string TextOf(MessageHeader header) => $"{header.Name}: {PayloadText.AsLine(header.Value.Span)}";

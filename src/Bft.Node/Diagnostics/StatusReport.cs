@@ -32,6 +32,8 @@ internal sealed class StatusReport(
 
     public required OrderStalls Orders { get; init; }
 
+    public required ConnectionLimiter Connections { get; init; }
+
     public GrowthWatch Growth => driver.Growth;
 
     public DiskSpace Space => driver.Space!;
@@ -61,7 +63,13 @@ internal sealed class StatusReport(
                     .Where(size => identity.Committee.IndexOf(key) is not null || identity.Cluster.RulesOf(size.Topic).MayList(key))
                     .Take(StatusFrame.LargestTopicsMax),
             ],
+            Clients = [.. Connections.Owners().Where(MayKnow).OrderByDescending(client => client.Connections).Take(StatusFrame.ClientsMax)],
         };
+
+        // When a client is online is its organisation's business.
+        bool MayKnow(ConnectedClient client) => identity.Cluster.ClientOf(client.Key) is { } entry
+            && (client.Key == key || identity.Committee.IndexOf(key) is not null
+                || (entry.Organisation is { } owner && identity.Cluster.Directory.ManagedBy(key)?.Name == owner));
     }
 
     /// <summary>The status without the streams, and with the shares and stalled orders that this key may know of.</summary>

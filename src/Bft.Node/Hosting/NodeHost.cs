@@ -175,6 +175,7 @@ internal static class NodeHost
         {
             Tiering = tiering,
             Orders = orders,
+            Connections = limiter,
         };
         NodeGauges gauges = new(instruments.Meter, status);
         gauges.Register(() => identity.Committee, driver.Recorded, load, limiter, lines);

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Bft.Crypto;
+using Bft.Wire.Frames;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
 
@@ -57,6 +58,15 @@ internal sealed class ConnectionLimiter(EdgeLimits limits, ILogger log, TimeProv
             {
                 return _connections.Count;
             }
+        }
+    }
+
+    /// <summary>Returns the keys that have connections.</summary>
+    public ConnectedClient[] Owners()
+    {
+        lock (_lock)
+        {
+            return [.. _owned.Select(owner => new ConnectedClient(owner.Key, owner.Value))];
         }
     }
 

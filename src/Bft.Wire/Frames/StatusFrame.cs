@@ -67,6 +67,9 @@ internal readonly record struct LoadCounts(
 /// <summary>About how many bytes a topic takes in a witness's journal.</summary>
 internal readonly record struct TopicSize(Topic Topic, long Bytes);
 
+/// <summary>A client's key, and how many connections it has to a witness.</summary>
+internal readonly record struct ConnectedClient(PublicKey Key, int Connections);
+
 /// <summary>A witness's health, for operators.</summary>
 /// <param name="Witness">Its index.</param>
 /// <param name="State">What it does.</param>
@@ -76,6 +79,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     internal const int LargestTopicsMax = 8;
     internal const int SharesMax = 64;
     internal const int StalledOrdersMax = 64;
+    internal const int ClientsMax = 1024;
 
     private const int ReleaseBytesMax = 64;
 
@@ -144,6 +148,9 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     /// <summary>The witness's clock when it answered, or 0 for 0.4.0. Unit: milliseconds since 1970.</summary>
     internal long TimeUnixMs { get; init; }
 
+    /// <summary>The connected clients that the asking key may know of. A brief status has none.</summary>
+    internal IReadOnlyList<ConnectedClient> Clients { get; init; } = [];
+
     FrameKind IFrame.Kind => FrameKind.Status;
 
     void IFrame.Write(ref FieldWriter writer) => writer.Fields(new V1.Status
@@ -181,6 +188,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
         StalledOrders = { StalledOrders.Select(order => order.ToMessage()) },
         Release = Release,
         TimeUnixMs = TimeUnixMs,
+        Clients = { Clients.Select(client => new V1.ConnectedClient { Key = client.Key.ToField(), Connections = (uint)client.Connections }) },
     });
 
     internal static StatusFrame? Read(in ReadOnlySequence<byte> bytes)
@@ -216,6 +224,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
             && bytes.TryList(36, LargestTopicsMax, 0, TrySize, out TopicSize[] largest)
             && bytes.TryList(37, SharesMax, 0, ShareUse.TryRead, out ShareUse[] shares)
             && bytes.TryList(38, StalledOrdersMax, 0, StalledOrder.TryRead, out StalledOrder[] stalled)
+            && bytes.TryList(41, ClientsMax, 2 + PublicKey.Length, TryClient, out ConnectedClient[] clients)
             ? new StatusFrame(index, (WitnessState)state, words)
             {
                 Run = new Run(run),
@@ -240,6 +249,7 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
                 StalledOrders = stalled,
                 Release = releaseName,
                 TimeUnixMs = time,
+                Clients = clients,
             }
             : null;
     }
@@ -269,6 +279,21 @@ public sealed record StatusFrame(WitnessIndex Witness, WitnessState State, strin
     {
         bool read = TopicFigure.TryRead(bytes, out Topic name, out long length);
         size = new TopicSize(name, length);
+        return read;
+    }
+
+    private static bool TryClient(in ReadOnlySequence<byte> bytes, out ConnectedClient client)
+    {
+        ReadOnlySequence<byte> key = default;
+        int connections = 0;
+        FieldReader reader = new(bytes);
+        while (reader.Next())
+        {
+            _ = reader.Bytes(1, ref key) || reader.Number(2, ref connections);
+        }
+
+        bool read = reader.IsWhole & key.TryKey(out PublicKey owner);
+        client = new ConnectedClient(owner, connections);
         return read;
     }
 

@@ -15,6 +15,7 @@ internal sealed record MissingAnswer(string Missing) : Answer;
 [JsonSourceGenerationOptions(
     GenerationMode = JsonSourceGenerationMode.Serialization, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(ClientAnswer))]
+[JsonSerializable(typeof(DeadLetterAnswer))]
 [JsonSerializable(typeof(DeadLettersAnswer))]
 [JsonSerializable(typeof(DirectoryPageAnswer))]
 [JsonSerializable(typeof(ErrorAnswer))]

@@ -1,3 +1,4 @@
+using Bft.Cli.Directories;
 using Bft.Configuration;
 
 namespace Bft.Cli.Dashboard.Answers;
@@ -9,13 +10,11 @@ internal sealed record ClientAnswer(
     int Weight,
     string Rates,
     string Source,
-    IEnumerable<RightRow> Rights,
+    IEnumerable<ClientRight> Rights,
     bool HasMoreRights,
     IEnumerable<string> Groups,
     bool HasMoreGroups,
     MailboxRow? Mailbox) : Answer;
-
-internal sealed record RightRow(string Name, bool MayPublish, bool MayRead, string Source);
 
 internal sealed record MailboxRow(string Topic, bool MayList, long Messages, long Bytes, double? AgeSeconds);
 

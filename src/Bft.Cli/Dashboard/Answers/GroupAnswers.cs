@@ -24,11 +24,15 @@ internal sealed record GroupTopicRow(
     long Delayed,
     long? DeadLetters,
     double? OldestSeconds,
+    IEnumerable<string> Failing,
     IEnumerable<MemberRow> Members);
 
 internal sealed record MemberRow(string Name, string? Client, string State, long Jobs, bool Leader, double AgeSeconds);
 
-internal sealed record DeadLettersAnswer(int Count, IEnumerable<DeadLetterRow> Letters) : Answer;
+internal sealed record DeadLettersAnswer(int Count, int Page, int Pages, IEnumerable<DeadLetterRow> Letters) : Answer;
+
+/// <summary>Each field is a name and a text.</summary>
+internal sealed record DeadLetterAnswer(IEnumerable<string[]> Fields, string? Payload) : Answer;
 
 internal sealed record DeadLetterRow(
     string Id, string Topic, string ExactTopic, string? Client, string Sender, long Deliveries, string Job, string Reason);

@@ -3,7 +3,8 @@ import { address } from "./address.js";
 import { openClient } from "./client.js";
 import { openClients } from "./directory.js";
 import { byId, shown } from "./dom.js";
-import { openGroup } from "./group.js";
+import { openGroup, openLetter } from "./group.js";
+import { openMessage } from "./message.js";
 import { openOverview } from "./overview.js";
 import { openProofs } from "./proofs.js";
 import { openQueue, openQueues } from "./queues.js";
@@ -29,6 +30,8 @@ const LISTS = new Map([
 const DETAILS = new Map([
   ["topic", { title: "Topic", tab: "#", open: openTopic }],
   ["group", { title: "Consumer group", tab: "#page=queues", open: openGroup }],
+  ["message", { title: "Message", tab: "#", open: openMessage }],
+  ["letter", { title: "Dead letter", tab: "#page=queues", open: openLetter }],
   ["queue", { title: "AMQP queue", tab: "#page=queues", open: openQueue }],
   ["client", { title: "Client", tab: "#page=clients", open: openClient }],
 ]);

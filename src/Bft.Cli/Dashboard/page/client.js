@@ -48,9 +48,7 @@ function cardsOf(client) {
     card(
       "rights", "Rights", VERIFIED,
       table(["Topics", "Publish", "Read", "From"], rights) || note("No entry gives this client a right."),
-      client.hasMoreRights && note("Only the first entries are shown."),
-      client.rights.some((right) => right.name.endsWith("*"))
-        && note("A narrower entry can override a pattern. A topic's page shows the entry that applies to it.")),
+      client.hasMoreRights && note("Only the first entries are shown.")),
     half(card(
       "groups", "Groups that it may join", VERIFIED,
       client.groups.length === 0

@@ -1,8 +1,8 @@
 // The page of one consumer group: its jobs, members and dead letters. It changes nothing.
-import { clientLink, clientLinks, topicLink } from "./address.js";
-import { ago, html, messageOf, number, update } from "./dom.js";
+import { address, clientLink, clientLinks, groupLink, link, remember, topicLink } from "./address.js";
+import { ago, html, number, update } from "./dom.js";
 import { IDLE_NOTE, JOB_COLUMNS, jobCells, memberName, MEMBERS_CLAIM, toneOf, whyEmpty } from "./groups.js";
-import { button, card, details, facts, note, table, tag, VERIFIED } from "./parts.js";
+import { button, card, details, facts, note, SLOW_POLL_MS, table, tag, VERIFIED } from "./parts.js";
 
 /** @typedef {import("./visit.js").Visit} Visit */
 
@@ -23,21 +23,24 @@ import { button, card, details, facts, note, table, tag, VERIFIED } from "./part
  */
 export function openGroup(visit, name) {
   const dead = deadLetters(visit, name);
-
-  // The list costs a reading of all dead letters, so it is read again only when their number changes.
-  let counts = "";
   const parts = details(visit, async () => {
-    /** @type {import("./groups.js").Group & {missing?: string}} */
+    /** @type {{missing?: string}} */
     const group = await visit.call("group", { group: name });
-    dead.section.hidden = Boolean(group.missing);
-    const before = counts;
-    counts = group.missing ? "" : JSON.stringify(group.topics.map((topic) => topic.deadLetters));
-    if (counts && counts !== before) {
-      void dead.read();
-    }
+    dead.hidden = Boolean(group.missing);
     return group;
   }, cardsOf);
-  return [...parts, dead.section];
+  return [...parts, dead];
+}
+
+/**
+ * @param {Visit} visit
+ * @param {string} letter
+ */
+export function openLetter(visit, letter) {
+  const group = address().get("group") ?? "";
+  return details(visit, () => visit.call("letter", { group, letter }), ({ fields, payload }) => [card(
+    "letter", "Dead letter", MEMBERS_CLAIM,
+    facts([["Group", groupLink(group)], ...fields, ["Job", payload !== null && html("pre", {}, payload)]]))], SLOW_POLL_MS);
 }
 
 /** @param {import("./groups.js").Group & {allowed: string[]}} group */
@@ -47,7 +50,9 @@ function cardsOf(group) {
     member.leader ? "leader" : "worker", ago(member.ageSeconds),
   ]));
   return [
-    card("jobs", "Jobs", MEMBERS_CLAIM, table(JOB_COLUMNS, group.topics.map(jobCells)) || note(whyEmpty(group))),
+    card(
+      "jobs", "Jobs", MEMBERS_CLAIM, table(JOB_COLUMNS, group.topics.map(jobCells)) || note(whyEmpty(group)),
+      ...group.topics.flatMap((topic) => topic.failing).map((sentence) => html("p", { class: "banner warn" }, sentence))),
     !group.problem && card(
       "members", "Members", MEMBERS_CLAIM,
       table(["Member", "Topic", "State", "Jobs:number", "Role", "Last heard:number"], members),
@@ -62,37 +67,42 @@ function cardsOf(group) {
  */
 function deadLetters(visit, group) {
   const rows = html("div", { id: "dead-rows" });
-  const status = html("p", { class: "muted", role: "status" });
-  const tools = html("div", { class: "tools" }, button("Refresh", read));
+  const status = html("p", { class: "muted", role: "status" }, "Reading and verifying …");
+  let shownPage = 1;
+  const newer = button("Newer", () => turnTo(shownPage - 1));
+  const older = button("Older", () => turnTo(shownPage + 1));
+  const tools = html("div", { class: "tools" }, button("Refresh", () => read()), newer, older);
   const section = card("dead", "Dead letters", MEMBERS_CLAIM, tools, rows, status);
-  section.hidden = true;
-  let reading = new AbortController();
+  section.hidden = newer.hidden = older.hidden = true;
 
-  async function read() {
-    reading.abort();
-    reading = new AbortController();
-    const { signal } = reading;
-    status.textContent = "Reading and verifying …";
-    try {
-      /** @type {{count: number, letters: Letter[]}} */
-      const { count, letters } = await visit.call("dead", { group }, { signal });
-      update(rows, [table(["Id:mono", "Topic", "Sender", "Deliveries:number", "Job", "Reason"], letters.map(letterRow))]);
-      const extent = count > letters.length ? `These are the first ${number(letters.length)} of ${number(count)}. ` : "";
-      status.textContent = count === 0 ? "The group has no dead letters." : `${extent}Use bft dead to show, retry or drop a letter.`;
-    } catch (error) {
-      if (!signal.aborted) {
-        status.textContent = messageOf(error);
-      }
-    }
+  // The list costs a reading of all dead letters, so its pauses are long.
+  const read = visit.poll(async (request) => {
+    /** @type {{count: number, page: number, pages: number, letters: Letter[]}} */
+    const { count, page, pages, letters } = await visit.call("dead", { group, page: address().get("dead") ?? "1" }, request);
+    shownPage = page;
+    newer.hidden = page === 1;
+    older.hidden = page === pages;
+    update(rows, [table(["Id:mono", "Topic", "Sender", "Deliveries:number", "Job", "Reason"], letters.map((one) => letterRow(one, group)))]);
+    const extent = pages > 1 ? `This is page ${page} of ${pages}, of ${number(count)} letters. Each worker's newest come first. ` : "";
+    return count === 0 ? "The group has no dead letters." : `${extent}Use bft dead to retry or remove a letter.`;
+  }, status, 3000, 20);
+
+  /** @param {number} page */
+  function turnTo(page) {
+    remember({ dead: page === 1 ? "" : String(page) }, true);
+    void read();
   }
 
-  return { section, read };
+  return section;
 }
 
-/** @param {Letter} letter */
-function letterRow(letter) {
+/**
+ * @param {Letter} letter
+ * @param {string} group
+ */
+function letterRow(letter, group) {
   return [
-    letter.id, topicLink(letter.exactTopic), letter.client === null ? letter.sender : clientLink(letter.client),
-    number(letter.deliveries), html("code", {}, letter.job), letter.reason,
+    link({ letter: letter.id, group }, letter.id), topicLink(letter.exactTopic),
+    letter.client === null ? letter.sender : clientLink(letter.client), number(letter.deliveries), html("code", {}, letter.job), letter.reason,
   ];
 }

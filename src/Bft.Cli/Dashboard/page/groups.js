@@ -15,6 +15,7 @@ import { card, note, table, tag } from "./parts.js";
  * @property {number} delayed
  * @property {number | null} deadLetters
  * @property {number | null} oldestSeconds
+ * @property {string[]} failing
  * @property {Member[]} members
  */
 
@@ -52,7 +53,7 @@ export function jobCells(topic) {
     topicLink(topic.exactName),
     isKnown ? about + number(topic.open) : tag("bad", "progress lost"),
     isKnown && number(topic.running),
-    isKnown && about + number(topic.delayed),
+    isKnown && html("span", {}, about + number(topic.delayed), topic.failing.length > 0 && " ", topic.failing.length > 0 && tag("bad", "failing")),
     topic.oldestSeconds !== null && ago(topic.oldestSeconds),
     topic.deadLetters === null ? "unknown" : topic.deadLetters === 0 ? `${about}0` : tag("bad", about + number(topic.deadLetters)),
   ];

@@ -1,7 +1,7 @@
 // One verified message: a line that opens to show its fields and its certificate.
-import { clientLink, topicLink } from "./address.js";
+import { address, clientLink, link, topicLink } from "./address.js";
 import { html, size, time } from "./dom.js";
-import { facts } from "./parts.js";
+import { card, details, facts, SLOW_POLL_MS, VERIFIED } from "./parts.js";
 
 /**
  * @typedef {object} Message
@@ -57,6 +57,7 @@ export function messageView(message, hasReceipt, stored = null, isOrdered = fals
     ["Publisher", html("span", {}, clientLink(message.publisher), " ", html("span", { class: "mono muted" }, message.publisherKey))],
     ["Position", isOrdered && inOrder],
     ["In its stream", html("span", { class: "mono" }, message.position)],
+    ["Link", hasReceipt && link({ message: message.position, topic: message.topic }, "The whole message on a page of its own")],
     ["Signed by", html("span", {}, ...message.signers.map((signer) => html("span", { class: "tag good" }, `✓ witness ${signer}`)))],
     ["Certificate", html("span", {}, `for batch ${message.certifiedBatch} `, html("span", { class: "mono muted" }, message.certifiedDigest))],
     ["Receipt", hasReceipt && download],
@@ -72,6 +73,19 @@ export function messageView(message, hasReceipt, stored = null, isOrdered = fals
       storedAt && html("span", { class: "time wide muted" }, storedAt),
       html("span", { class: "tag good" }, `✓ ${message.signers.length} signed`)),
     facts(fields));
+}
+
+/**
+ * @param {import("./visit.js").Visit} visit
+ * @param {string} position
+ */
+export function openMessage(visit, position) {
+  const topic = address().get("topic") ?? "";
+  return details(visit, () => visit.call("message", { topic, position }), ({ messages, stored, isOrdered }) => {
+    const view = messageView(messages[0], true, stored[0], isOrdered);
+    view.setAttribute("open", "");
+    return [card("message", "Message", VERIFIED, html("p", {}, "In the topic ", topicLink(topic)), view)];
+  }, SLOW_POLL_MS);
 }
 
 /** @param {Message} message */

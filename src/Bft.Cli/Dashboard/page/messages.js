@@ -19,7 +19,7 @@ const NOT_BEGUN = { searched: 0, matches: 0, opaque: 0, unread: 0, next: "" };
  */
 export function messageBrowser(visit, topic) {
   const text = () => address().get("q") ?? "";
-  const field = searchField("search", "Search the messages", "Payload, subject, key, id or sender …", text());
+  const field = searchField("search", "Search the messages", "Payload, subject, key, id, header or sender …", text());
   const status = html("p", { id: "messages-note", class: "muted", role: "status" });
   const list = html("div", { id: "message-list" });
   const more = button("", () => {

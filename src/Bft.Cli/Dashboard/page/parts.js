@@ -7,6 +7,9 @@ import { html, update } from "./dom.js";
 export const VERIFIED = "verified here";
 export const WITNESSES_CLAIM = "witnesses' claims";
 
+/** The pause between two readings of something that is large and seldom changes. */
+export const SLOW_POLL_MS = 60_000;
+
 /**
  * @param {string} id
  * @param {string} title
@@ -90,13 +93,14 @@ export function figures(fields) {
  * @param {import("./visit.js").Visit} visit
  * @param {() => Promise<any>} ask
  * @param {(answer: any) => Child[]} cardsOf
+ * @param {number} [pauseMs]
  */
-export function details(visit, ask, cardsOf) {
+export function details(visit, ask, cardsOf, pauseMs) {
   const cards = html("div", { class: "cards" });
   const status = note("Loading …");
   visit.poll(async () => {
     const answer = await ask();
     update(cards, answer.missing ? [html("p", { id: "missing", class: "banner warn" }, answer.missing)] : cardsOf(answer));
-  }, status);
+  }, status, pauseMs);
   return [status, cards];
 }
