@@ -1,6 +1,6 @@
 # Prometheus alert rules for Bft witnesses. Scrape each cluster's witnesses in one job whose name starts with "bft".
 # The rules work both when one Prometheus scrapes all witnesses and when each organisation scrapes only its own.
-# Scrape orderers in a job with another name, such as "orderer", or the rules would count them as witnesses.
+# Scrape orderers, gateways and `bft doctor` in jobs with other names, or the rules would count them as witnesses.
 # Test them with: promtool test rules alerts.test.yml
 groups:
   - name: bft
@@ -146,3 +146,38 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: This orderer has seen malformed or forged records, so another orderer is faulty or its key is stolen.
+
+      - alert: BftCertificateExpiring
+        expr: bft_gateway_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: This gateway's TLS certificate expires within two weeks. Replace its files, and the gateway reads them again.
+
+      # The metrics of the remaining alerts come from `bft doctor --metrics`.
+      - alert: BftGroupLagging
+        expr: bft_group_oldest_job_seconds > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A job of {{ $labels.topic }} has waited for the group {{ $labels.group }} for over an hour.
+
+      - alert: BftDeadLetters
+        expr: bft_group_dead_letters > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The group {{ $labels.group }} has given up jobs of {{ $labels.topic }}. `bft dead list` shows them.
+
+      # The kinds that are left out have alerts of their own.
+      - alert: BftFinding
+        expr: bft_doctor_findings{kind!~"lag|dead-letters|share|stalled-order|evidence|damage|certificate"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster has a problem of the kind {{ $labels.kind }}. `bft doctor` says what to do.
+
+      - alert: BftDoctorStale
+        expr: time() - bft_doctor_checked_timestamp_seconds > 1800
+        labels: {severity: warning}
+        annotations:
+          summary: No checkup has ended for half an hour, so the figures of the groups are old.

@@ -7,6 +7,7 @@ using Bft.Configuration;
 using Bft.Messaging;
 using Bft.Protocol.Model;
 using Bft.Protocol.Verification;
+using Bft.Wire.Frames;
 
 namespace Bft.Cli.Doctor;
 
@@ -23,8 +24,8 @@ internal sealed class Checkup
     private readonly AgeLimits _limits;
     private readonly List<Finding> _findings = [];
     private readonly List<GroupReading> _groups = [];
+    private readonly List<(Topic Topic, ConsumerHold Hold)> _holds = [];
     private List<TopicInfo> _topics = [];
-    private int _gateways;
 
     private Checkup(BftClient client, AgeLimits limits)
     {
@@ -36,8 +37,16 @@ internal sealed class Checkup
 
     public WitnessHealth[] Witnesses { get; private set; } = [];
 
+    public IReadOnlyList<GroupReading> Groups => _groups;
+
+    public IReadOnlyList<(Topic Topic, ConsumerHold Hold)> Holds => _holds;
+
+    public IReadOnlyList<GatewayReport> Gateways { get; private set; } = [];
+
+    public IReadOnlyList<ShareUse> Shares => new StatusConsensus(Witnesses.Select(answer => answer.Status), Cluster.Committee.Size).Shares;
+
     public CheckupEvent Summary =>
-        new(_findings.Count, Witnesses.Length, _topics.Count(one => !TopicListing.IsOwn(one.Topic)), _groups.Count, _gateways);
+        new(_findings.Count, Witnesses.Length, _topics.Count(one => !TopicListing.IsOwn(one.Topic)), _groups.Count, Gateways.Count);
 
     private ClusterFile Cluster => _client.Cluster;
 
@@ -96,9 +105,8 @@ internal sealed class Checkup
         await CheckGroupsAsync(cancellationToken);
         await CheckHoldsAsync(cancellationToken);
         List<string> names = await GatewayReports.FindAsync(_client, int.MaxValue, cancellationToken);
-        List<GatewayReport> reports = await GatewayReports.ReadAsync(_client, _client.Time, names, cancellationToken);
-        _gateways = reports.Count;
-        _findings.AddRange(reports.SelectMany(ConsumerChecks.Of));
+        Gateways = await GatewayReports.ReadAsync(_client, _client.Time, names, cancellationToken);
+        _findings.AddRange(Gateways.SelectMany(ConsumerChecks.Of));
     }
 
     /// <summary>Evidence stays for ever, so only that against a key which still counts is a finding.</summary>
@@ -160,6 +168,7 @@ internal sealed class Checkup
         {
             foreach (ConsumerHold hold in await _client.GetHoldsAsync(topic, cancellationToken))
             {
+                _holds.Add((topic, hold));
                 if (!judged.Contains((hold.Consumer, topic)))
                 {
                     _findings.AddRange(new ConsumerChecks(Cluster, _limits, Now).Of(topic, hold));

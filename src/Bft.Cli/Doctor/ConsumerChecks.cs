@@ -11,10 +11,23 @@ namespace Bft.Cli.Doctor;
 /// <summary>Judges how groups, gateways and other consumers keep up.</summary>
 internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, DateTimeOffset now)
 {
-    public static IEnumerable<Finding> Of(GatewayReport report) => report.State != GatewayReport.Overdue ? [] :
-    [
-        new Finding("gateway-silent", report.Gateway, report.Remarks().First(), "Start that gateway again. If it runs, its log says why it waits."),
-    ];
+    private static readonly TimeSpan RenewalTime = TimeSpan.FromDays(14);
+
+    public static IEnumerable<Finding> Of(GatewayReport report)
+    {
+        if (report.State == GatewayReport.Overdue)
+        {
+            yield return new Finding(
+                "gateway-silent", report.Gateway, report.Remarks().First(), "Start that gateway again. If it runs, its log says why it waits.");
+        }
+
+        if (report.Report is { Running: true, CertificateExpiry: { } expiry } && expiry - report.ReadAt < RenewalTime)
+        {
+            string when = expiry > report.ReadAt ? $"expires in {Amounts.Age(report.ReadAt, expiry)}" : "has expired";
+            yield return new Finding("certificate", report.Gateway, $"The TLS certificate of the gateway '{report.Gateway}' {when}.",
+                "Replace the files of its --tls-cert and --tls-key. It reads them again by itself.");
+        }
+    }
 
     public IEnumerable<Finding> Of(GroupReading group) => group.Status?.Topics.SelectMany(topic => Of(group.Name, topic))
         ?? [new Finding("unchecked", group.Name, $"The group '{group.Name}' could not be checked: {group.Problem}", "Run `bft doctor` again.")];

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Bft.Cli.Clusters;
+using Bft.Cli.Gateways;
 using Bft.Cli.Monitoring;
 
 namespace Bft.Cli.Doctor;
@@ -12,13 +13,21 @@ internal static class DoctorCommand
     private static readonly Option<TimeSpan?> Hold =
         Options.Time("--hold", "Report a consumer for which a topic has kept a message for this long. Default: 2d.");
 
+    private static readonly Option<string?> Metrics = new("--metrics")
+    {
+        HelpName = "IP:PORT",
+        Description = "Keep checking, and serve the findings and the groups' lag to Prometheus on this address, without TLS or "
+            + "authentication. The metrics name groups and topics.",
+    };
+
     public static Command Create() => new Subcommand("doctor", "Check the cluster, and say what to do about each problem.", RunAsync)
     {
-        Takes = [Options.Cluster, Options.Identity, Lag, Hold, Connection.AnswerTime, .. HostOptions.OfClient],
+        Takes = [Options.Cluster, Options.Identity, Lag, Hold, Metrics, Connection.AnswerTime, .. HostOptions.OfClient],
         Examples = """
             Examples:
               bft doctor
               bft doctor --identity admin --lag 10m --json
+              bft doctor --identity admin --metrics 127.0.0.1:9465
 
             It checks the witnesses with their releases, clocks and disks, and the orders, groups, gateways and rights. It sees
             only what this identity may see, and it changes nothing. docs/troubleshooting.md explains each finding.
@@ -32,15 +41,26 @@ internal static class DoctorCommand
             """,
     };
 
+    public static void Print(Session session, Finding finding)
+    {
+        session.Event(finding);
+        session.Answer($"✗ {finding.Problem} [{finding.Kind}]\n  {finding.Advice}\n");
+    }
+
     private static async Task<ExitCode> RunAsync(Session session)
     {
         await using Connection connection = Connection.OpenToAsk(session);
         AgeLimits limits = new(session.Get(Lag) ?? AgeLimits.Usual.Lag, session.Get(Hold) ?? AgeLimits.Usual.Hold);
+        if (GatewayCommand.AddressOf(session, Metrics) is { } address)
+        {
+            await DoctorWatch.RunAsync(session, connection, limits, address);
+            return ExitCode.Ok;
+        }
+
         Checkup checkup = await Checkup.RunAsync(connection.Client, limits, session.Interrupted);
         foreach (Finding finding in checkup.Findings)
         {
-            session.Event(finding);
-            session.Answer($"✗ {finding.Problem} [{finding.Kind}]\n  {finding.Advice}\n");
+            Print(session, finding);
         }
 
         CheckupEvent summary = checkup.Summary;

@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using System.Text.RegularExpressions;
 using Bft.Cli.Tests.Support;
 using Bft.Gateway.Tests;
@@ -13,6 +15,17 @@ public sealed partial class TestGateway(TestCluster cluster, params string[] opt
     public int MqttPort { get; private set; }
 
     public int HttpPort { get; private set; }
+
+    /// <summary>Writes a certificate that lasts for some days, and returns the options that name it.</summary>
+    public static string[] TlsFor(TestCluster cluster, int days)
+    {
+        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using X509Certificate2 certificate = new CertificateRequest("CN=localhost", key, HashAlgorithmName.SHA256)
+            .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(days));
+        File.WriteAllText(cluster["tls.key"], key.ExportPkcs8PrivateKeyPem());
+        File.WriteAllText(cluster["tls.pem"], certificate.ExportCertificatePem());
+        return ["--tls-cert", cluster["tls.pem"], "--tls-key", cluster["tls.key"]];
+    }
 
     public async Task<TestGateway> StartAsync()
     {

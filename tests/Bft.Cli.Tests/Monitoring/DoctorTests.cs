@@ -1,6 +1,8 @@
 using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Bft.Cli.Tests.Gateway;
 using Bft.Cli.Tests.Support;
 
 namespace Bft.Cli.Tests.Monitoring;
@@ -92,6 +94,55 @@ public sealed class DoctorTests : IDisposable
         await ExpectAsync(ExitCode.Ok);
         orderer.Terminate();
         await orderer.EndAsync();
+    }
+
+    [Fact]
+    public async Task A_silent_gateway_and_a_certificate_that_expires_are_named()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await _cluster.OkAsync("publish", "gateway-status/client", """{"time":"2020-01-01T00:00:00Z","running":true,"omitted":1,"queues":[]}""");
+        await ExpectAsync(ExitCode.Findings, "gateway-silent");
+
+        using TestGateway gateway = await new TestGateway(_cluster, ["--topic", "news", .. TestGateway.TlsFor(_cluster, days: 3)]).StartAsync();
+        await ExpectAsync(ExitCode.Findings, "certificate");
+        TestGateway.TlsFor(_cluster, days: 90);
+        await ExpectAsync(ExitCode.Ok);
+    }
+
+    [Fact]
+    public async Task A_cluster_under_load_has_no_finding_and_names_its_clients_only_to_their_admin()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await _cluster.OkAsync("client", "add", "worker");
+        await _cluster.OkAsync("topic", "add", "jobs", "--publish", "client", "--read", "worker");
+        await _cluster.OkAsync("group", "add", "mill", "--members", "worker");
+        await ExpectAsync(ExitCode.Ok);
+
+        // A witness that starts first warns of those that are not up yet.
+        int[] started = [.. Enumerable.Range(0, 4).Select(index => _cluster.Witness(index).Written().Length)];
+        using BftProcess worker = BftProcess.Start("consume", "jobs", "-g", "mill", "-i", "worker", "-c", _cluster.Yaml);
+        string lines = _cluster.Write("lines", Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat("a job\n", 2000))));
+        for (int round = 0; round < 3; round++)
+        {
+            BftResult[] results = await Task.WhenAll(_cluster.OkAsync("publish", "jobs", "--lines", lines), _cluster.OkAsync("doctor", "-i", "admin"));
+            Assert.Contains("Nothing is wrong", results[1].Output, StringComparison.Ordinal);
+        }
+
+        await worker.SeenAsync("a job");
+        Assert.Contains("worker", await ConnectedAsync("admin"));
+        Assert.Equal(["client"], await ConnectedAsync("client"));
+        Assert.All(started, (length, index) =>
+            Assert.DoesNotContain("warning[", _cluster.Witness(index).Written()[length..], StringComparison.Ordinal));
+        worker.Terminate();
+        await worker.EndAsync();
+
+        // The admin may not read these jobs, and still sees that they wait.
+        await _cluster.OkAsync("publish", "jobs", "one more");
+        await Task.Delay(3000);
+        Assert.Contains("[lag]", (await _cluster.RunAsync("doctor", "-i", "admin", "--lag", "1s")).Output, StringComparison.Ordinal);
+
+        async Task<string[]> ConnectedAsync(string identity) =>
+            [.. (await _cluster.OkAsync("client", "connections", "-i", identity, "--json")).Events.Select(line => line.GetProperty("name").GetString()!.Split('@')[0])];
     }
 
     private static string PositionOf(BftResult published) =>

@@ -1,8 +1,11 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using System.Net;
+using System.Security.Cryptography;
 using System.Text;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using Bft.Cli.Processes;
+using Bft.Cli.Tests.Gateway;
 using Bft.Cli.Tests.Support;
 using Bft.Style.Tests;
 
@@ -20,40 +23,56 @@ public sealed class MonitoringTests
     [ProgramFact("prometheus")]
     public async Task Prometheus_scrapes_four_witnesses_and_alerts_when_two_are_stopped()
     {
-        int[] ports = [.. FreePorts.Take(5)];
+        int[] ports = [.. FreePorts.Take(4)];
         using TestCluster cluster = new() { NodeOptions = index => ["--metrics", $"127.0.0.1:{ports[index]}"] };
         await cluster.StartAsync(0, 1, 2, 3);
         await cluster.OkAsync("publish", "news", "hello");
-        string settings = cluster.Write("prometheus.yml", Encoding.UTF8.GetBytes($$"""
-            global: {scrape_interval: 2s, evaluation_interval: 1s}
-            rule_files: ['{{Path.Combine(Deploy, "alerts.yml")}}']
-            scrape_configs:
-              - {job_name: bft, static_configs: [{targets: [{{string.Join(", ", ports[..4].Select(port => $"'127.0.0.1:{port}'"))}}]}]}
-            """));
-        ProcessStartInfo start = BftProcess.StartInfo(
-            [$"--config.file={settings}", $"--storage.tsdb.path={cluster["tsdb"]}", $"--web.listen-address=127.0.0.1:{ports[4]}"]);
-        start.FileName = "prometheus";
-        using BftProcess prometheus = BftProcess.Start(start);
-        await prometheus.SeenAsync("ready to receive web requests");
-        using HttpClient http = new();
+        await using Prometheus prometheus = await Prometheus.StartAsync(cluster, ("bft", ports));
 
-        await UntilAsync("""count(bft_certification_seconds_count == 1) > 2 and sum(bft_state{state="serving"}) == 4 and sum(bft_peer_connected) == 12""");
-        await UntilAsync("""absent(ALERTS{alertname="BftQuorumLost"})""");
+        await prometheus.UntilAsync(
+            """count(bft_certification_seconds_count == 1) > 2 and sum(bft_state{state="serving"}) == 4 and sum(bft_peer_connected) == 12""");
+        await prometheus.UntilAsync("""absent(ALERTS{alertname="BftQuorumLost"})""");
         cluster.Witness(2).Terminate();
         cluster.Witness(3).Terminate();
-        await UntilAsync("""ALERTS{alertname="BftQuorumLost", alertstate="firing"}""");
+        await prometheus.UntilAsync("""ALERTS{alertname="BftQuorumLost", alertstate="firing"}""");
+    }
 
-        prometheus.Terminate();
-        await prometheus.EndAsync();
+    [ProgramFact("prometheus")]
+    public async Task Each_panel_and_each_alert_has_data_and_follows_a_group()
+    {
+        int[] ports = [.. FreePorts.Take(7)];
+        using TestCluster cluster = new() { NodeOptions = index => ["--metrics", $"127.0.0.1:{ports[index]}"] };
+        await cluster.StartAsync(0, 1, 2, 3);
+        await cluster.OkAsync("client", "add", "orderer");
+        await cluster.OkAsync("group", "add", "mill", "--members", "*");
+        await cluster.OkAsync("topic", "add", "jobs", "--publish", "*", "--read", "*", "--until-done", "mill", "--retain-bytes", "1MB");
+        await cluster.OkAsync("publish", "jobs", "bad");
+        await cluster.RunAsync("consume", "jobs", "-g", "mill", "-n", "1", "--max-deliver", "1", "--exec", "false");
+        await cluster.OkAsync("publish", "jobs", "--file", cluster.Write("large", RandomNumberGenerator.GetBytes(700_000)));
+        using BftProcess orderer = BftProcess.Start("order", "run", "-i", "orderer", "-c", cluster.Yaml, "--metrics", $"127.0.0.1:{ports[4]}");
+        using TestGateway gateway = await new TestGateway(
+            cluster, ["--topic", "news", "--amqp", "127.0.0.1:0", "--metrics", $"127.0.0.1:{ports[5]}", .. TestGateway.TlsFor(cluster, days: 3)]).StartAsync();
+        using BftProcess doctor = BftProcess.Start("doctor", "-i", "admin", "-c", cluster.Yaml, "--metrics", $"127.0.0.1:{ports[6]}");
+        await using Prometheus prometheus = await Prometheus.StartAsync(cluster, ("bft", ports[..4]), ("others", ports[4..]));
 
-        async Task UntilAsync(string query)
+        // Only a witness with an object store has the metrics of tiering.
+        IEnumerable<string> metrics = Regex.Matches(Repository.Text("deploy/alerts.yml"), "bft_(?!tiering)[a-z_]+").Select(match => match.Value);
+        IEnumerable<string> panels = JsonNode.Parse(Repository.Text("deploy/grafana.json"))!["panels"]!.AsArray()
+            .SelectMany(panel => panel!["targets"]?.AsArray() ?? []).Select(target => (string)target!["expr"]!);
+        foreach (string query in metrics.Concat(panels).Distinct())
         {
-            using CancellationTokenSource limit = new(TimeSpan.FromMinutes(2));
-            string url = $"http://127.0.0.1:{ports[4]}/api/v1/query?query={Uri.EscapeDataString(query)}";
-            while (!(await http.GetStringAsync(url, limit.Token)).Contains("\"value\"", StringComparison.Ordinal))
-            {
-                await Task.Delay(250, limit.Token);
-            }
+            await prometheus.UntilAsync(query.Replace("$__rate_interval", "1m", StringComparison.Ordinal));
+        }
+
+        await prometheus.UntilAsync("""ALERTS{alertname="BftCertificateExpiring"} and on () ALERTS{alertname="BftDeadLetters", group="mill"}""");
+        await prometheus.UntilAsync("""bft_group_open_jobs{topic="jobs"} == 1 and bft_group_oldest_job_seconds > 0""");
+        await cluster.OkAsync("dead", "remove", "mill", "--all");
+        await cluster.OkAsync("consume", "jobs", "-g", "mill", "-n", "1", "--exec", "true");
+        await prometheus.UntilAsync("""bft_group_open_jobs == 0 and on () absent(bft_doctor_findings{kind="dead-letters"})""");
+        foreach (BftProcess process in (BftProcess[])[doctor, orderer])
+        {
+            process.Terminate();
+            Assert.Equal(0, (await process.EndAsync()).ExitCode);
         }
     }
 
