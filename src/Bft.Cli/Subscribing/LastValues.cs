@@ -14,7 +14,7 @@ internal static class LastValues
     /// <summary>Returns an option that was given but makes no sense for a table, or null.</summary>
     public static Option? ConflictIn(Session session) => session.Get(SubscribeOptions.LastPerKey)
         ? Array.Find<Option>(
-            [SubscribeOptions.Cursor, SubscribeOptions.Output, SubscribeOptions.Dedupe, SubscribeOptions.UntilEnd, StartOptions.NoOrder], session.Has)
+            [SubscribeOptions.Cursor, SubscribeOptions.Output, SubscribeOptions.Dedupe, StartOptions.NoOrder], session.Has)
             ?? StartOptions.GivenIn(session)
         : null;
 
@@ -44,7 +44,9 @@ internal static class LastValues
             Session.Warn("Keys may be missing, because retention has deleted messages or a publisher's values exceed 64 MiB.");
         }
 
-        await foreach (ReceivedMessage message in table.WatchAsync(cancellationToken))
+        IAsyncEnumerable<ReceivedMessage> values =
+            session.Get(SubscribeOptions.UntilEnd) ? table.Entries.ToAsyncEnumerable() : table.WatchAsync(cancellationToken);
+        await foreach (ReceivedMessage message in values.WithCancellation(cancellationToken))
         {
             yield return message;
         }

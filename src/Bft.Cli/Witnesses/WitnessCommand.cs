@@ -151,7 +151,7 @@ internal static class WitnessCommand
                     };
                 files.AddText(
                     file, EntryFile.ToYaml(witness)
-                        + (own is null ? "" : $"organisation: {DirectoryFileWriter.TextOf(own)}\n"));
+                        + (own is null ? "" : $"operator: \"{organisation}\"\norganisation: {DirectoryFileWriter.TextOf(own)}\n"));
                 return witness;
             },
             verify: () => NewKeys.PublicKeyIn(Path.Combine(directory, ClusterFolder.WitnessKeyName), permissions));

@@ -14,7 +14,7 @@ public sealed record EdgePolicy
     public int? ConnectionsMax { get; init; }
 
     /// <summary>The most connections from one IPv4 address or one IPv6 /64 network.</summary>
-    /// <value>From 1 to <see cref="ConnectionsMax"/>. The default, null, means three quarters of it.</value>
+    /// <value>From 1 to <see cref="ConnectionsMax"/>. The default, null, means 15 sixteenths of it.</value>
     public int? ConnectionsPerAddressMax { get; init; }
 
     /// <summary>The most unauthenticated connections, in addition to <see cref="ConnectionsMax"/>.</summary>
@@ -24,7 +24,7 @@ public sealed record EdgePolicy
     /// <summary>
     /// The most connections, and the most calls, per key. Each publisher and each subscription is one call.
     /// </summary>
-    /// <value>From 2 to 1,024. The default, null, means 128.</value>
+    /// <value>From 2 to 16,384. With the default, null, the limits follow from <see cref="ConnectionsMax"/>.</value>
     public int? PerKeyMax { get; init; }
 
     /// <summary>

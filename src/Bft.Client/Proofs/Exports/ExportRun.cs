@@ -186,5 +186,5 @@ internal sealed class ExportRun(IExportHost host, ExportWriter writer, Topic top
 }
 
 internal sealed class ExportGapException(StreamId stream, Sequence batch) : SubscriptionException(
-    $"a purge or retention deleted batch {batch} of stream {stream} during the export, so it would have a gap. "
+    $"a purge, retention or a restore has taken batch {batch} of stream {stream}, so the export would have a gap. "
     + "Export again, perhaps with a later start such as --since or --tail.");
