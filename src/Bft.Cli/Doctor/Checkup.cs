@@ -164,14 +164,15 @@ internal sealed class Checkup
     {
         HashSet<(string, Topic)> judged =
             [.. _groups.SelectMany(group => (group.Status?.Topics ?? []).Select(topic => (BuiltInTopics.Progress + group.Name, topic.Topic)))];
+        HashSet<Topic?> filling = [.. Shares.Where(use => use.IsHalfUsed).Select(use => use.Topic)];
         foreach (Topic topic in _topics.Select(one => one.Topic).Where(topic => !TopicListing.IsOwn(topic)))
         {
             foreach (ConsumerHold hold in await _client.GetHoldsAsync(topic, cancellationToken))
             {
                 _holds.Add((topic, hold));
-                if (!judged.Contains((hold.Consumer, topic)))
+                if (filling.Contains(topic) || !judged.Contains((hold.Consumer, topic)))
                 {
-                    _findings.AddRange(new ConsumerChecks(Cluster, _limits, Now).Of(topic, hold));
+                    _findings.AddRange(new ConsumerChecks(Cluster, _limits, Now).Of(topic, hold, filling.Contains(topic)));
                 }
             }
         }

@@ -32,14 +32,18 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
     public IEnumerable<Finding> Of(GroupReading group) => group.Status?.Topics.SelectMany(topic => Of(group.Name, topic))
         ?? [new Finding("unchecked", group.Name, $"The group '{group.Name}' could not be checked: {group.Problem}", "Run `bft doctor` again.")];
 
-    public IEnumerable<Finding> Of(Topic topic, ConsumerHold hold)
+    /// <param name="topic">The topic.</param>
+    /// <param name="hold">What it keeps for one consumer.</param>
+    /// <param name="isFilling">Whether such messages use half of the topic's room, so that their age does not matter.</param>
+    public IEnumerable<Finding> Of(Topic topic, ConsumerHold hold, bool isFilling)
     {
-        if (now - hold.Oldest > limits.Hold)
+        if (now - hold.Oldest > limits.Hold || (isFilling && hold.Messages > 0))
         {
             string name = Screen.Quoted(cluster.RulesOf(topic).Entry!.Name);
+            string ofGateway = TopicConsumers.IsGroup(hold.Consumer) ? "" : " If it is a gateway, its route GET /clients names the sessions and cursors that are behind.";
             yield return new Finding("held-messages", topic.Name,
                 $"The topic '{topic}' cannot delete its old messages, because {HoldView.TextOf(hold, now)}.",
-                $"Let that consumer run. If it is gone for good, name only the others with `bft topic edit {name} --until-done`.");
+                $"Let that consumer run.{ofGateway} If it is gone for good, name only the others with `bft topic edit {name} --until-done`.");
         }
     }
 

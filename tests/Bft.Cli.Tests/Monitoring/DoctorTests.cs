@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Bft.Cli.Processes;
 using Bft.Cli.Tests.Gateway;
 using Bft.Cli.Tests.Support;
 
@@ -68,6 +69,7 @@ public sealed class DoctorTests : IDisposable
 
         JsonElement[] findings = await ExpectAsync(ExitCode.Findings, "share", "held-messages");
         Assert.Contains("because group/mill holds", findings[1].GetProperty("problem").GetString(), StringComparison.Ordinal);
+        Assert.Contains("[held-messages]", (await _cluster.RunAsync("doctor")).Output, StringComparison.Ordinal);
 
         await _cluster.OkAsync("topic", "edit", "kept", "--retain-bytes", "10MB");
         await ExpectAsync(ExitCode.Findings, "held-messages");
@@ -94,6 +96,35 @@ public sealed class DoctorTests : IDisposable
         await ExpectAsync(ExitCode.Ok);
         orderer.Terminate();
         await orderer.EndAsync();
+    }
+
+    [Fact]
+    public async Task A_failed_reload_a_wrong_address_and_an_unknown_key_are_named()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        string sound = await File.ReadAllTextAsync(_cluster.Yaml);
+        await ReloadAsync($"{sound}\nmistake: 1\n");
+        await ExpectAsync(ExitCode.Findings, "witness-warning");
+
+        string address = Regex.Matches(sound, @"https://127\.0\.0\.1:\d+")[1].Value;
+        await ReloadAsync(sound.Replace(address, $"https://127.0.0.1:{FreePorts.Take(1)[0]}", StringComparison.Ordinal));
+        await ExpectAsync(ExitCode.Findings, "peer-link");
+        await BftProcess.ShellAsync($"kill -HUP {_cluster.Witness(2).Id}");
+        await ExpectAsync(ExitCode.Ok);
+
+        await BftProcess.RunAsync("identity", "stranger", "--out", _cluster["stranger"]);
+        BftResult refused = await _cluster.RunAsync("doctor", "--identity", _cluster["stranger"]);
+        Assert.True(refused.ExitCode == 10, refused.ToString());
+
+        // Only witness 2 reads the changed file.
+        async Task ReloadAsync(string text)
+        {
+            await File.WriteAllTextAsync(_cluster.Yaml, text);
+            int logged = _cluster.Witness(2).Written().Length;
+            await BftProcess.ShellAsync($"kill -HUP {_cluster.Witness(2).Id}");
+            await Deadline.UntilAsync(() => _cluster.Witness(2).Written()[logged..].Contains("eload", StringComparison.Ordinal), _cluster.Witness(2).Written);
+            await File.WriteAllTextAsync(_cluster.Yaml, sound);
+        }
     }
 
     [Fact]

@@ -3,8 +3,8 @@ namespace Bft.Messaging;
 /// <summary>How a <see cref="GroupAdmin"/> finds and counts a group's jobs.</summary>
 public sealed record GroupAdminOptions
 {
-    /// <summary>The topic of dead letters to use. By default, it is the <see cref="ConsumeOptions.DeadLetterTopic"/> of the last leader.</summary>
-    /// <value>The default is <c>dead/</c> followed by the group.</value>
+    /// <summary>The topic of dead letters to use.</summary>
+    /// <value>The default is the <see cref="ConsumeOptions.DeadLetterTopic"/> of the group's last leader.</value>
     public string? DeadLetterTopic { get; init; }
 
     /// <summary>About how much of a topic is read to count its open jobs or its dead letters.</summary>
