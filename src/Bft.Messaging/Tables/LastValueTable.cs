@@ -394,7 +394,10 @@ public sealed class LastValueTable : IAsyncDisposable
         {
             Delivery delivery = batch[index];
             ReceivedMessage message = MessageDecoder.DecodeWhole(bus, delivery);
-            if (message.Envelope.Part is null && (message.Envelope.Round is not null || filter?.Matches(message.Subject) != false)
+
+            // A deletion need not name the subject of the value that it removes.
+            bool isForAll = message.Envelope.Round is not null || (message.Envelope.IsDelete && string.IsNullOrEmpty(message.Subject));
+            if (message.Envelope.Part is null && (isForAll || filter?.Matches(message.Subject) != false)
                 && Take(message, delivery) is { } reason)
             {
                 bus.ReportSkipped(BusNoticeKind.NotInTable, message, reason);

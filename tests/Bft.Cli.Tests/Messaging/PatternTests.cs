@@ -169,6 +169,12 @@ public sealed class PatternTests(RunningCluster running)
         Assert.Equal("123", deduplicated.Output);
         Assert.Contains("skipped because an earlier one had the same payload and the id 'x'", deduplicated.Error, StringComparison.Ordinal);
         Assert.Equal("client  a  3\n", (await _cluster.RunAsync("subscribe", "table", "--last-per-key", "-n", "1", "-t", "60")).Output);
+
+        // A deletion without a subject also reaches a table that has a filter.
+        await _cluster.OkAsync("publish", "table", "kept", "--key", "c", "--subject", "x/1");
+        await _cluster.OkAsync("publish", "table", "gone", "--key", "d", "--subject", "x/2");
+        await _cluster.OkAsync("publish", "table", "--key", "d", "--remove");
+        Assert.Equal("kept", (await _cluster.OkAsync("subscribe", "table", "--last-per-key", "--until-end", "--subject", "x/#", "--raw")).Output);
     }
 
     [Fact]
