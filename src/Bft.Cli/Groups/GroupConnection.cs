@@ -15,7 +15,7 @@ internal sealed class GroupConnection(Session session, Connection connection, Gr
     public static Option<string?> DeadLetters { get; } = new("--dead-letters")
     {
         HelpName = "TOPIC",
-        Description = "The topic of the group's dead letters. Default: the one that its workers have used last.",
+        Description = "The topic of the group's dead letters. Default: those that its workers have used.",
     };
 
     public static Option<bool> Exact { get; } = new("--exact")

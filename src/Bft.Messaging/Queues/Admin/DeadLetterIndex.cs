@@ -42,14 +42,23 @@ internal sealed class DeadLetterIndex
 
     public long Foreign { get; private set; }
 
-    public bool IsComplete { get; private set; } = true;
+    public bool IsComplete { get; set; } = true;
 
     /// <summary>M3: whether the witnesses have withheld letters that are not handled.</summary>
-    public bool HasWithheld { get; private set; }
+    public bool HasWithheld => WithheldBatches > 0;
+
+    public int WithheldBatches { get; private set; }
 
     /// <summary>The jobs that have a letter, in the order of those letters' streams and positions.</summary>
     public IEnumerable<DeadJob> Jobs =>
         _jobs.Values.Where(job => job.Letter is not null).OrderBy(job => JobId.Of(job.Letter!.Position), JobId.Order);
+
+    /// <summary>Tells whether an id, its start or a position names a letter.</summary>
+    public bool Has(string id)
+    {
+        string start = MessagePosition.TryParse(id, out MessagePosition position) ? IdOf(position) : id;
+        return _jobs.Values.Any(job => job.Letter?.Id.StartsWith(start, StringComparison.OrdinalIgnoreCase) == true);
+    }
 
     public int CountFor(Topic jobs) => _jobs.Values.Count(job => job.Letter?.Topic == jobs);
 
@@ -68,7 +77,7 @@ internal sealed class DeadLetterIndex
         UnfinishedReader reader = new(client, topic, kept, HandledIn(log, topic, kept));
         await reader.ReadAsync(readBytesMax, index.Add, cancellationToken).ConfigureAwait(false);
         index.IsComplete &= reader.IsAtEnd;
-        index.HasWithheld = reader.HasWithheld;
+        index.WithheldBatches = reader.WithheldBatches;
         return index;
     }
 

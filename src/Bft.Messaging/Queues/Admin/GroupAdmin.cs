@@ -44,19 +44,23 @@ public sealed class GroupAdmin
         await history.Members.AskTimesAsync(Client, GroupHistory.TopicOf(Group), cancellationToken).ConfigureAwait(false);
         List<Topic> topics = topic is null ? await TopicsOfAsync(history.Log, cancellationToken).ConfigureAwait(false) : [new Topic(topic)];
         int unlisted = topic is null ? history.Log.Subjects.Count() - topics.Count : 0;
-        Dictionary<Topic, DeadLetterIndex> indexes = [];
+        List<DeadLetterIndex> dead = [];
+        foreach (Topic letters in LetterTopicsOf(history).Where(one => Client.Cluster.MayRead(one, Client.Identity)))
+        {
+            dead.Add(await DeadLetterIndex.ReadAsync(Client, history, letters, _options.ReadBytesMax, cancellationToken).ConfigureAwait(false));
+        }
+
         List<GroupTopicStatus> statuses = [];
         foreach (Topic jobs in topics)
         {
-            Topic letters = FindLetters(history, jobs.Name);
-            if (!indexes.TryGetValue(letters, out DeadLetterIndex? dead) && Client.Cluster.MayRead(letters, Client.Identity))
-            {
-                dead = indexes[letters] = await DeadLetterIndex.ReadAsync(Client, history, letters, _options.ReadBytesMax, cancellationToken)
-                    .ConfigureAwait(false);
-            }
-
+            // M3: who may not read the jobs gets none of their letters, and can count only the batches that hold them.
+            int withheld = Client.Cluster.MayRead(jobs, Client.Identity) ? 0 : dead.Sum(index => index.WithheldBatches);
             GroupTopicStatus status = await StatusOfAsync(history, jobs, cancellationToken).ConfigureAwait(false);
-            statuses.Add(status with { DeadLetters = dead?.CountFor(jobs), IsExact = status.IsExact && dead?.IsComplete != false });
+            statuses.Add(status with
+            {
+                DeadLetters = dead is [] ? null : withheld + dead.Sum(index => index.CountFor(jobs)),
+                IsExact = status.IsExact && withheld == 0 && dead.TrueForAll(index => index.IsComplete),
+            });
         }
 
         return new GroupStatus { Topics = statuses, UnlistedTopics = unlisted, MayLackTopics = !history.IsWhole };
@@ -78,7 +82,7 @@ public sealed class GroupAdmin
     /// <exception cref="SubscriptionException">This client may not read the dead letters.</exception>
     public async Task<DeadLetterList> ListDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
     {
-        (_, DeadLetterIndex index) = await ReadLettersAsync(topic, cancellationToken).ConfigureAwait(false);
+        (_, DeadLetterIndex index) = await ReadLettersAsync(HasLettersOf(topic), cancellationToken).ConfigureAwait(false);
         return new DeadLetterList
         {
             Letters = [.. AllOf(index, topic).Select(job => job.Letter!)],
@@ -95,7 +99,7 @@ public sealed class GroupAdmin
     public async Task<DeadLetterDetails> GetDeadLetterAsync(string id, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(id);
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(topic: null, cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(one => one.Has(id), cancellationToken).ConfigureAwait(false);
         DeadLetter letter = index.Find([id])[0].Letter!;
         ReceivedMessage? job = null;
         Action<Delivery> decode = found => job = MessageDecoder.DecodeWhole(_bus, found);
@@ -119,9 +123,9 @@ public sealed class GroupAdmin
     /// <exception cref="MessagingStateException">The group's progress is lost.</exception>
     public async Task<DeadLetterResult> RetryDeadLettersAsync(IEnumerable<string> ids, CancellationToken cancellationToken = default)
     {
-        ArgumentNullException.ThrowIfNull(ids);
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(topic: null, cancellationToken).ConfigureAwait(false);
-        return await ChangesTo(history, index).RetryAsync(index.Find(ids), isNamed: true, cancellationToken).ConfigureAwait(false);
+        string[] named = [.. ids ?? throw new ArgumentNullException(nameof(ids))];
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(one => named.Any(one.Has), cancellationToken).ConfigureAwait(false);
+        return await ChangesTo(history, index).RetryAsync(index.Find(named), isNamed: true, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Retries every dead letter that a member wrote and whose job is still kept, and reports the others.</summary>
@@ -130,7 +134,7 @@ public sealed class GroupAdmin
     /// <exception cref="MessagingStateException">The group's progress is lost.</exception>
     public async Task<DeadLetterResult> RetryAllDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
     {
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(topic, cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(HasLettersOf(topic), cancellationToken).ConfigureAwait(false);
         DeadLetterResult result = await ChangesTo(history, index).RetryAsync(AllOf(index, topic), isNamed: false, cancellationToken)
             .ConfigureAwait(false);
         return result with { HasMore = !index.IsComplete, HasWithheld = MayLack(index, topic) };
@@ -143,16 +147,16 @@ public sealed class GroupAdmin
     /// <exception cref="MessagingStateException">The group's progress is lost.</exception>
     public async Task<DeadLetterResult> DropDeadLettersAsync(IEnumerable<string> ids, CancellationToken cancellationToken = default)
     {
-        ArgumentNullException.ThrowIfNull(ids);
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(topic: null, cancellationToken).ConfigureAwait(false);
-        return await ChangesTo(history, index).DropAsync(index.Find(ids), cancellationToken).ConfigureAwait(false);
+        string[] named = [.. ids ?? throw new ArgumentNullException(nameof(ids))];
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(one => named.Any(one.Has), cancellationToken).ConfigureAwait(false);
+        return await ChangesTo(history, index).DropAsync(index.Find(named), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Drops every dead letter.</summary>
     /// <inheritdoc cref="RetryAllDeadLettersAsync"/>
     public async Task<DeadLetterResult> DropAllDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
     {
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(topic, cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(HasLettersOf(topic), cancellationToken).ConfigureAwait(false);
         DeadLetterResult result = await ChangesTo(history, index).DropAsync(AllOf(index, topic), cancellationToken)
             .ConfigureAwait(false);
         return result with { HasMore = !index.IsComplete, HasWithheld = MayLack(index, topic) };
@@ -161,22 +165,34 @@ public sealed class GroupAdmin
     private static DeadJob[] AllOf(DeadLetterIndex index, string? topic) =>
         [.. index.Jobs.Where(job => topic is null || string.Equals(job.Letter!.Topic.Name, topic, StringComparison.Ordinal))];
 
+    private static Predicate<DeadLetterIndex> HasLettersOf(string? topic) => index => AllOf(index, topic).Length > 0;
+
     private bool MayLack(DeadLetterIndex index, string? topic) =>
         index.HasWithheld && (topic is null || Topic.WhyIllegal(topic) is not null
             || !Client.Cluster.MayRead(new Topic(topic), Client.Identity) || Client.LastPurgeOf(new Topic(topic)) is not null);
 
-    private async Task<(GroupHistory, DeadLetterIndex)> ReadLettersAsync(string? topic, CancellationToken cancellationToken)
+    /// <summary>Of several topics of dead letters, it takes the newest that has wanted ones. The others then count as more letters.</summary>
+    private async Task<(GroupHistory, DeadLetterIndex)> ReadLettersAsync(Predicate<DeadLetterIndex> hasWanted, CancellationToken cancellationToken)
     {
         GroupHistory history = await GroupHistory.ReadAsync(_bus, Group, cancellationToken).ConfigureAwait(false);
-        return (history, await DeadLetterIndex.ReadAsync(Client, history, FindLetters(history, topic), long.MaxValue, cancellationToken)
-            .ConfigureAwait(false));
+        Topic[] all = LetterTopicsOf(history);
+        List<DeadLetterIndex> indexes = [];
+        foreach (Topic letters in all.Where(one => Client.Cluster.MayRead(one, Client.Identity)).DefaultIfEmpty(all[0]))
+        {
+            indexes.Add(await DeadLetterIndex.ReadAsync(Client, history, letters, long.MaxValue, cancellationToken).ConfigureAwait(false));
+        }
+
+        List<DeadLetterIndex> wanted = indexes.FindAll(hasWanted);
+        DeadLetterIndex chosen = wanted.FirstOrDefault(indexes[0]);
+        chosen.IsComplete &= wanted.Count <= 1;
+        _recordedLetters = chosen.Topic.Name;
+        return (history, chosen);
     }
 
-    private Topic FindLetters(GroupHistory history, string? jobs)
+    private Topic[] LetterTopicsOf(GroupHistory history)
     {
-        string? recorded = history.DeadLetterTopicOf(jobs is null || Topic.WhyIllegal(jobs) is not null ? null : new Topic(jobs))?.Name;
-        _recordedLetters = recorded;
-        return new Topic(_options.DeadLetterTopic ?? recorded ?? $"dead/{history.Group}");
+        _recordedLetters = history.LetterTopics[0].Name;
+        return _options.DeadLetterTopic is { } named ? [new Topic(named)] : history.LetterTopics;
     }
 
     private DeadLetterChanges ChangesTo(GroupHistory history, DeadLetterIndex index) => new(_bus, history, index.Topic);

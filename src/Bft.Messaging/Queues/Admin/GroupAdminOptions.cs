@@ -4,7 +4,7 @@ namespace Bft.Messaging;
 public sealed record GroupAdminOptions
 {
     /// <summary>The topic of dead letters to use.</summary>
-    /// <value>The default is the <see cref="ConsumeOptions.DeadLetterTopic"/> of the group's last leader.</value>
+    /// <value>The default is each <see cref="ConsumeOptions.DeadLetterTopic"/> that the group's records name.</value>
     public string? DeadLetterTopic { get; init; }
 
     /// <summary>About how much of a topic is read to count its open jobs or its dead letters.</summary>

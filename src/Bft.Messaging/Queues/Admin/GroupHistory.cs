@@ -8,12 +8,13 @@ namespace Bft.Messaging;
 internal sealed class GroupHistory : IRecordSink
 {
     private const int ReadingsMax = 5;
+    private const int LetterTopicsMax = 8;
 
     /// <summary>Members write changes of this size all the time, so no retention is a reason to refuse one.</summary>
     private const int SmallChangeBytes = 1024;
 
     private readonly Dictionary<StreamKey, ulong> _floors = []; // bound: the streams of the group's topic
-    private readonly Dictionary<string, (long Term, Topic? Topic)> _deadLetters = []; // by subject; bound: GroupLog.TopicsMax
+    private readonly Dictionary<Topic, long> _letterTopics = []; // with the last term that has named each; bound: LetterTopicsMax
     private readonly Lock _gate = new();
     private readonly MessageBus _bus;
     private readonly string _group;
@@ -34,8 +35,14 @@ internal sealed class GroupHistory : IRecordSink
     /// <summary>The keys that have written records, and so were members then.</summary>
     public HashSet<PublicKey> Writers { get; } = []; // bound: the streams of the group's topic
 
+    /// <summary>The topics of dead letters that its leaders have used, with the last one first. There is at least one.</summary>
+    public Topic[] LetterTopics =>
+        [.. _letterTopics.OrderByDescending(named => named.Value).Select(named => named.Key).DefaultIfEmpty(UsualLetters)];
+
     /// <summary>Whether no progress is lost, not even in a topic of which no record is left.</summary>
     public bool IsWhole => Log.HasAllTopics;
+
+    private Topic UsualLetters => new($"dead/{_group}");
 
     /// <summary>An operator is no member, so its record has no run.</summary>
     private MemberState Operator => new() { TimeMs = Math.Max(_bus.Now.ToUnixTimeMilliseconds(), 0) };
@@ -76,13 +83,6 @@ internal sealed class GroupHistory : IRecordSink
     }
 
     public static Topic TopicOf(string group) => new($"group/{group}");
-
-    /// <summary>Returns where the last leader in a topic of jobs has put dead letters, or null for the usual topic.</summary>
-    /// <param name="jobs">The topic. Without it, or without its records, the last leader of any topic counts.</param>
-    public Topic? DeadLetterTopicOf(Topic? jobs) =>
-        jobs is { } topic && _deadLetters.TryGetValue(GroupTopic.SubjectOf(topic), out (long Term, Topic? Topic) own)
-            ? own.Topic
-            : _deadLetters.Values.OrderBy(named => named.Term).LastOrDefault().Topic;
 
     /// <exception cref="MessagingStateException">Retention has deleted progress in the topic.</exception>
     public void ThrowIfLost(Topic jobs)
@@ -131,10 +131,11 @@ internal sealed class GroupHistory : IRecordSink
             Writers.Add(source.Value.Sender);
 
             // An operator's record has no term of its own, and repeats the name so that it outlasts the leader's records.
-            long term = message.Term.Own == 0 ? message.Term.Highest : message.Term.Own;
-            if (Log.Knows(message.Subject) && term >= _deadLetters.GetValueOrDefault(message.Subject).Term)
+            Topic letters = message.DeadLetterTopic ?? UsualLetters;
+            _letterTopics[letters] = Math.Max(_letterTopics.GetValueOrDefault(letters), message.Term.Own == 0 ? message.Term.Highest : message.Term.Own);
+            if (_letterTopics.Count > LetterTopicsMax)
             {
-                _deadLetters[message.Subject] = (term, message.DeadLetterTopic);
+                _letterTopics.Remove(_letterTopics.MinBy(named => named.Value).Key);
             }
         }
     }
@@ -168,7 +169,8 @@ internal sealed class GroupHistory : IRecordSink
 
     private async Task WriteAsync(Topic jobs, ProgressRecord record, CancellationToken cancellationToken)
     {
-        GroupTopic topic = new(_bus.Client, jobs, _group, isMember: true) { DeadLetterTopic = DeadLetterTopicOf(jobs) };
+        Topic letters = LetterTopics[0];
+        GroupTopic topic = new(_bus.Client, jobs, _group, isMember: true) { DeadLetterTopic = letters == UsualLetters ? null : letters };
         await using (topic.ConfigureAwait(false))
         {
             OutgoingRecord outgoing = new(

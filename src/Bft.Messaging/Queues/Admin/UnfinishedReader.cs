@@ -39,8 +39,8 @@ internal sealed class UnfinishedReader
 
         _fetcher = new MessageFetcher(streams)
         {
-            OnWithheld = batch => HasWithheld |= progress.SkipFinished(
-                new JobId(StreamKey.Of(batch.Stream), new Offset(batch.Sequence.Value, 0))).Sequence == batch.Sequence.Value,
+            OnWithheld = batch => WithheldBatches += progress.SkipFinished(
+                new JobId(StreamKey.Of(batch.Stream), new Offset(batch.Sequence.Value, 0))).Sequence == batch.Sequence.Value ? 1 : 0,
         };
     }
 
@@ -49,8 +49,8 @@ internal sealed class UnfinishedReader
 
     public bool IsAtEnd => _unread.Count == 0;
 
-    /// <summary>M3: whether it has passed over unfinished dead letters that this client may not read.</summary>
-    public bool HasWithheld { get; private set; }
+    /// <summary>M3: the unfinished batches that it has passed over, because this client may not read their dead letters.</summary>
+    public int WithheldBatches { get; private set; }
 
     /// <summary>Passes on the unfinished messages, until about so many bytes were read.</summary>
     public async Task ReadAsync(long bytesMax, Action<Delivery> onMessage, CancellationToken cancellationToken)
