@@ -41,7 +41,7 @@ internal static class TopicCommand
 
     private static readonly Option<bool> Ordered = new("--ordered")
     {
-        Description = "Give the topic one order for all readers. Each organisation's client `orderer` takes part; see `bft order`.",
+        Description = "Give the topic one order for all readers. Each organisation's orderer takes part; see `bft order`.",
     };
 
     private static readonly Option<string[]> Orderers = new("--orderers")

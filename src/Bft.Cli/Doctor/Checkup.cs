@@ -98,7 +98,11 @@ internal sealed class Checkup
 
     private async Task CheckStoredAsync(CancellationToken cancellationToken)
     {
-        await DirectoryViews.PresentAsync(_client, cancellationToken);
+        if (Cluster.Directory.IsUsed)
+        {
+            await _client.Directory.RefreshWithClosedAsync(cancellationToken);
+        }
+
         _findings.AddRange(RightChecks.Of(Cluster));
         await CheckEvidenceAsync(cancellationToken);
         _topics = await ListTopicsAsync(cancellationToken);

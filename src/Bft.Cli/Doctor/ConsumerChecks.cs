@@ -62,7 +62,8 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
         {
             yield return new Finding("failing-job", group,
                 $"The group '{group}' repeats a job, which holds up the later ones with its key. {GroupShowCommand.TextOf(worst, topic, now)}",
-                $"Mend the error that its worker has logged. `bft group show {word}` lists more such jobs.");
+                "Mend the error that its worker has logged, or restart the worker with a lower --max-deliver to make the job a dead letter. "
+                + $"`bft group show {word}` lists more such jobs.");
         }
 
         if (now - topic.WaitingSince > limits.Lag)
@@ -77,8 +78,8 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
         if (topic.DeadLetters is > 0 and long letters)
         {
             yield return new Finding("dead-letters", group,
-                $"The group '{group}' has given up {Amounts.Number(letters)} of the jobs of '{topic.Topic}'.",
-                $"Read them with `bft dead list {word}`, and then use `bft dead retry` or `bft dead remove`.");
+                $"The group '{group}' has given up {Amounts.Number(letters, !topic.IsExact)} of the jobs of '{topic.Topic}'.",
+                $"Read them with `bft dead list {word}`, and then use `bft dead retry` or `bft dead remove`. Use a key that may read the jobs.");
         }
 
         if (cluster.RulesOf(topic.Topic) is var rules && rules.IsAtRisk(BuiltInTopics.Progress + group))

@@ -4,13 +4,29 @@ using Bft.Protocol.Model;
 
 namespace Bft.Cli.Doctor;
 
-/// <summary>Finds rights that are wider than their owner has set them.</summary>
+/// <summary>Finds rights that are wider than their owner has set them, and entries that give none any more.</summary>
 internal static class RightChecks
 {
     private const int NamesShown = 5;
 
+    public static IEnumerable<Finding> Of(ClusterFile cluster) => [.. Closed(cluster), .. Overridden(cluster)];
+
+    private static IEnumerable<Finding> Closed(ClusterFile cluster)
+    {
+        foreach (Organisation owner in cluster.Directory.Organisations)
+        {
+            if (cluster.Directory.ClosedIn(owner.Name).Select(entry => entry.Name).Distinct().ToArray() is [_, ..] closed)
+            {
+                yield return new Finding("closed-entries", owner.Name,
+                    $"Nobody can use these entries of '{owner.Name}', because their last change no longer counts: "
+                    + $"{string.Join(", ", closed.Take(NamesShown))}{(closed.Length > NamesShown ? " and others" : "")}.",
+                    "Have its admin add or remove each. `bft directory show --trust OLDKEY` prints a former admin's entries for `bft directory apply`.");
+            }
+        }
+    }
+
     /// <summary>D5: an entry of cluster.yaml wins over the directory's, so the directory's narrower lists keep nobody out.</summary>
-    public static IEnumerable<Finding> Of(ClusterFile cluster)
+    private static IEnumerable<Finding> Overridden(ClusterFile cluster)
     {
         foreach (DirectoryTopic entry in cluster.Directory.Topics.Where(entry => Topic.WhyIllegal(entry.Name) is null))
         {

@@ -56,7 +56,7 @@ internal sealed class WitnessChecks(ClusterFile cluster, StatusSample now, Statu
             string problem = WitnessWatch.Sentence(answer.Problem ?? "no answer");
             yield return answer.IsRefusal
                 ? new Finding("refused", NameOf(answer), $"{who} refuses this identity: {problem}",
-                    "Use another --identity, or have its operator add this key under 'clients' and reload.")
+                    "Use another --identity. If this key should count, check that the witness has reloaded the present cluster.yaml.")
                 : new Finding("witness-down", NameOf(answer), $"{who} does not answer: {problem}",
                     "Have its operator start it. If it runs, check the network, and its address and pin in cluster.yaml.");
             yield break;

@@ -76,7 +76,7 @@ internal static partial class GatewayLog
         "Topic {Topic} is not read, and neither are other new ones of its pattern. Raise --limit topics.")]
     public static partial void TooManyTopics(this ILogger log, string topic);
 
-    [LoggerMessage(719, LogLevel.Warning, "Ended the offline session {Client}, because {Reason}.")]
+    [LoggerMessage(719, LogLevel.Warning, "Ended the session {Client}, because {Reason}.")]
     public static partial void SessionAbandoned(this ILogger log, string client, string reason);
 
     [LoggerMessage(720, LogLevel.Warning, "Topic {Topic} cannot be read yet, so subscriptions to it are refused. Check the witnesses with bft status.")]

@@ -25,6 +25,7 @@ internal enum Reason : byte
     InvalidAlias = 0x94,
     PacketTooLarge = 0x95,
     QuotaExceeded = 0x97,
+    AdministrativeAction = 0x98,
 }
 
 /// <summary>The gateway refuses a packet or a connection. MQTT 5 clients get the code and the message.</summary>

@@ -30,12 +30,14 @@ public sealed class StolenAdminKeyTests : IDisposable
         await BftProcess.ShellAsync($"kill -HUP {string.Join(' ', Enumerable.Range(0, 4).Select(index => _cluster.Witness(index).Id))}");
         await Task.WhenAll(Enumerable.Range(0, 4).Select(index => _cluster.Witness(index).SeenAsync("Reloaded")));
         Assert.NotEqual(0, (await ReadAsync("mallory")).ExitCode);
+        Assert.Contains("[closed-entries]", (await _cluster.RunAsync("doctor", "-i", _cluster["new-admin"])).Output, StringComparison.Ordinal);
 
         await StepAsync(3, stolen);
         Assert.Contains("mallory", await StepAsync(4, stolen), StringComparison.Ordinal);
         string entries = Regex.Replace(await File.ReadAllTextAsync(_cluster["old.yaml"]), @", ""mallory@default""", "");
         await File.WriteAllTextAsync(_cluster["old.yaml"], Regex.Replace(entries, @"(?m)^ *- .*mallory.*\n( {4}.*\n)*", ""));
         await StepAsync(6, stolen);
+        await _cluster.OkAsync("client", "remove", "mallory", "-i", _cluster["new-admin"], "--yes");
         await StepAsync(8, stolen);
 
         Assert.Contains("salary", (await ReadAsync("alice")).Output, StringComparison.Ordinal);

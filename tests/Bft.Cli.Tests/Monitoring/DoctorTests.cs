@@ -167,10 +167,12 @@ public sealed class DoctorTests : IDisposable
         worker.Terminate();
         await worker.EndAsync();
 
-        // The admin may not read these jobs, and still sees that they wait.
-        await _cluster.OkAsync("publish", "jobs", "one more");
+        // The admin may not read these jobs, and still sees that they die and wait.
+        await _cluster.OkAsync("publish", "jobs", "the last but one");
+        await _cluster.RunAsync("consume", "jobs", "-g", "mill", "-i", "worker", "-n", "1", "--max-deliver", "1", "--exec", "false");
+        await _cluster.OkAsync("publish", "jobs", "the last");
         await Task.Delay(3000);
-        Assert.Contains("[lag]", (await _cluster.RunAsync("doctor", "-i", "admin", "--lag", "1s")).Output, StringComparison.Ordinal);
+        Assert.Matches(@"(?s)\[lag\].*\[dead-letters\]", (await _cluster.RunAsync("doctor", "-i", "admin", "--lag", "1s")).Output);
 
         async Task<string[]> ConnectedAsync(string identity) =>
             [.. (await _cluster.OkAsync("client", "connections", "-i", identity, "--json")).Events.Select(line => line.GetProperty("name").GetString()!.Split('@')[0])];

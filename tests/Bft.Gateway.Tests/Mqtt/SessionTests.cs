@@ -49,7 +49,7 @@ public sealed class SessionTests(GatewayCluster cluster)
         Assert.Equal(
             [MqttConnectReasonCode.Success, MqttConnectReasonCode.QuotaExceeded, MqttConnectReasonCode.Success],
             [first.Answer.ReasonCode, second.Answer.ReasonCode, clean.Answer.ReasonCode]);
-        await gateway.LogsAsync("Ended the offline session unused");
+        await gateway.LogsAsync("Ended the session unused");
         using RawMqtt resumed = await gateway.ConnectAsync("resumed", isDurable: true), back = await gateway.ConnectAsync("with-mail", isDurable: true);
         Assert.Equal((true, "kept"), (resumed.Answer.IsSessionPresent, await back.ReadTextAsync()));
     }
@@ -63,7 +63,7 @@ public sealed class SessionTests(GatewayCluster cluster)
 
         expiry = 1;
         await gateway.RestartAsync();
-        await gateway.LogsAsync("Ended the offline session gone");
+        await gateway.LogsAsync("Ended the session gone");
 
         using RawMqtt back = await gateway.ConnectAsync("gone", isDurable: true);
         Assert.Equal((false, 1u), (back.Answer.IsSessionPresent, back.Answer.SessionExpiryInterval));

@@ -425,7 +425,7 @@ internal sealed class Broker(
     public void Expel(MqttSession session)
     {
         monitoring.OnSessionAbandoned(session.ClientId, "an operator has removed it");
-        End(session.Client, new MqttRefusal(Reason.NotAuthorized, "An operator has removed the session."));
+        End(session.Client, new MqttRefusal(Reason.AdministrativeAction, "An operator has removed the session."));
         Remove(session);
     }
 
