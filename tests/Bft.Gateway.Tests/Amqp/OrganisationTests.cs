@@ -213,6 +213,13 @@ public sealed class OrganisationTests : IAsyncLifetime
         await writer.ConfirmAsync(message);
         await writer.ConfirmAsync(message);
 
+        // A witness measures the use only now and then, and takes more messages until it has.
+        using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(2));
+        while (!(await gateway.Client.GetBriefStatusAsync(deadline.Token)).All(one => one.Status?.Shares.Any(use => use.Ratio >= 1) == true))
+        {
+            await Task.Delay(100, deadline.Token);
+        }
+
         await writer.SendAsync(1, message, message, message);
 
         await gateway.LogsAsync("because the witnesses have no room");
