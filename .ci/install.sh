@@ -25,6 +25,8 @@ need cc build-essential
 need nats-server nats-server
 need python3 python3
 need chromium chromium
+need firefox-esr firefox-esr
+need faketime faketime
 need prometheus prometheus # It brings promtool.
 need curl curl
 need jq jq

@@ -7,7 +7,7 @@ namespace Bft.Manual.Tests;
 /// <summary>Runs the tests of src/js, which is written from the manual alone, against today's program.</summary>
 public sealed class VerifierPackageTests
 {
-    [ProgramFact("node", "npm", "chromium", "python3")]
+    [ProgramFact("node", "npm", "chromium", "firefox-esr", "python3")]
     public async Task The_verifier_for_JavaScript_passes_its_tests_and_agrees_with_the_program()
     {
         string tests = TestRun.Size("npm test", "npm test && npm run test:long");

@@ -5,9 +5,14 @@ import { chromium } from 'playwright-core';
 import { packageRoot, readText } from './files.js';
 import { serve } from './relay.js';
 
+export function pathOf(program) {
+  const path = process.env.PATH.split(delimiter).map(folder => join(folder, program)).find(existsSync);
+  assert.ok(path, `These tests need ${program} on the PATH.`);
+  return path;
+}
+
 export function launch() {
-  const executablePath = process.env.PATH.split(delimiter).map(folder => join(folder, 'chromium')).find(existsSync);
-  assert.ok(executablePath, 'These tests need chromium on the PATH.');
+  const executablePath = pathOf('chromium');
   // The browser's own background services must not reach any other host.
   return chromium.launch({ executablePath, args: ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'] });
 }
