@@ -12,7 +12,7 @@ namespace Bft.Gateway;
 /// <summary>The routes of Server-Sent Events: where a stream begins, and the commits of its cursor. Thread-safe.</summary>
 internal sealed class EventStreams(
     EventIds ids, NamedCursors cursors, TopicSet feeds, TopicSource source, Access access, BftClient client, StateLock stateLock,
-    RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
+    OpenStreams streams, RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
 {
     private const string BeyondEnd = "The event id is beyond the end of the topic.";
 
@@ -34,7 +34,7 @@ internal sealed class EventStreams(
             EventSender.Start start = await BeginAsync(request, user, topic);
             Open(http.Response);
             EventSender sender = new(ids, access, client, stateLock, lifetime, monitoring, time, http.Response.BodyWriter, user, filter);
-            await sender.RunAsync(start, over.Token);
+            await streams.ServeAsync(http, user, token => sender.RunAsync(start, token), over);
         }
         catch (Exception error) when (IsEventSource(request) && !http.Response.HasStarted
             && error is Problem { Status: 503 or 429 } or IOException or TooManyTopicsException)

@@ -60,14 +60,12 @@ internal sealed class HttpApi(
             }
 
             writer.OnFailed(error);
-            monitoring.OnRefused(AddressOf(http), detail);
+            monitoring.OnRefused(http.ClientAddress(), detail);
             http.Response.StatusCode = status;
             ProblemAnswer answer = new("about:blank", ReasonPhrases.GetReasonPhrase(status), status, detail, (error as Problem)?.Certified);
             await http.AnswerAsync(answer, AnswerJson.Default.ProblemAnswer, "application/problem+json");
         }
     }
-
-    private static string AddressOf(HttpContext http) => $"{http.Connection.RemoteIpAddress}:{http.Connection.RemotePort}";
 
     private static async Task DescribeAsync(HttpContext http)
     {
@@ -229,6 +227,6 @@ internal sealed class HttpApi(
 
         using WebSocket socket = await http.WebSockets.AcceptWebSocketAsync(webSockets.Subprotocol);
         await using Stream stream = WebSocketStream.Create(socket, WebSocketMessageType.Binary, closeTimeout: TimeSpan.FromSeconds(1));
-        await webSockets.ServeAsync(new Transport(PipeReader.Create(stream), PipeWriter.Create(stream), AddressOf(http)));
+        await webSockets.ServeAsync(new Transport(PipeReader.Create(stream), PipeWriter.Create(stream), http.ClientAddress()));
     }
 }

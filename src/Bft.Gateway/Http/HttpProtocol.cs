@@ -14,7 +14,8 @@ internal sealed class HttpProtocol(
         .AddSingleton<HttpServer>().AddSingleton<HttpApi>().AddSingleton<RequestGuard>().AddSingleton<RequestBodies>()
         .AddSingleton<TopicRights>().AddSingleton<EventStreams>().AddSingleton<EventIds>().AddSingleton<NamedCursors>()
         .AddSingleton<Mailboxes>().AddSingleton<Queues>().AddSingleton<Proofs>().AddSingleton<ReceiptCheck>()
-        .AddSingleton<ClientRoutes>().AddSingleton<IClientSource>(run => run.GetRequiredService<NamedCursors>());
+        .AddSingleton<ClientRoutes>().AddSingleton<IClientSource>(run => run.GetRequiredService<NamedCursors>())
+        .AddSingleton<OpenStreams>().AddSingleton<IClientSource>(run => run.GetRequiredService<OpenStreams>());
 
     public void Load()
     {

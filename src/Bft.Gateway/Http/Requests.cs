@@ -12,6 +12,8 @@ internal static class Requests
 {
     private static readonly TimeSpan TimeMax = TimeSpan.FromMinutes(10);
 
+    public static string ClientAddress(this HttpContext http) => $"{http.Connection.RemoteIpAddress}:{http.Connection.RemotePort}";
+
     /// <summary>A misspelled parameter would otherwise be ignored in silence.</summary>
     public static void Allow(this HttpRequest request, params string[] parameters)
     {

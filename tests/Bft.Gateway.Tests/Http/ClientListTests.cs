@@ -54,13 +54,16 @@ public sealed class ClientListTests(GatewayCluster cluster)
         await using LocalGateway gateway = await cluster.StartAsync(options => options with { Users = users });
 
         LogIn("app");
-        (await gateway.Http.GetAsync($"topics/{gateway.Name}?cursor=own", HttpCompletionOption.ResponseHeadersRead)).Dispose();
+        using HttpResponseMessage stream = await gateway.Http.GetAsync($"topics/{gateway.Name}?cursor=own", HttpCompletionOption.ResponseHeadersRead);
         using HttpResponseMessage refused = await gateway.Http.GetAsync("clients");
         Assert.Equal((HttpStatusCode.Forbidden, HttpStatusCode.Forbidden), (refused.StatusCode, await RemoveAsync(gateway, "cursor/app:own")));
 
         LogIn("ops");
-        Assert.Equal("app", (string)Assert.Single(await ListAsync(gateway, ""))["user"]!);
+        Assert.Equal(["app", "app"], (await ListAsync(gateway, "")).Select(client => (string)client["user"]!));
         Assert.Equal(HttpStatusCode.NoContent, await RemoveAsync(gateway, "cursor/app:own"));
+        Assert.Equal(HttpStatusCode.NoContent, await RemoveAsync(gateway, "events/1"));
+        await stream.Content.ReadAsStringAsync().WaitAsync(TimeSpan.FromMinutes(1));
+        Assert.Empty(await ListAsync(gateway, ""));
 
         void LogIn(string name) => gateway.Http.DefaultRequestHeaders.Authorization =
             new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{name}:secret")));
