@@ -239,7 +239,9 @@ internal static class ClientCommand
     private static void Show(Session session, ClusterFile cluster, PublicKey self)
     {
         ClientEntry client = cluster.ClientNamed(session.Get(Name), self)
-            ?? throw new DirectoryException($"There is no client '{session.Get(Name)}'. `bft client list` shows the names.");
+            ?? throw new DirectoryException(IsClosed(cluster, session.Get(Name), self)
+                ? $"The client '{session.Get(Name)}' is closed, because its last change no longer counts. `bft directory show` says what to do."
+                : $"There is no client '{session.Get(Name)}'. `bft client list` shows the names.");
         bool IsIn(IReadOnlyList<string> list) => list.Any(item => DirectoryNames.Means(item, client));
         ClientRights topics = new(cluster, client);
         IEnumerable<DirectoryEntry> entries = cluster.Directory.EntriesOf(client.Organisation)?.Entries ?? [];
@@ -263,6 +265,10 @@ internal static class ClientCommand
             $"Retired keys: {EntryFields.List(rights.RetiredKeys, "none")}",
         ]));
     }
+
+    private static bool IsClosed(ClusterFile cluster, string name, PublicKey self) =>
+        ((string[])[name, $"{name}@{cluster.Rules.Clients.HomeOf(self)}"]).Any(
+            full => cluster.Directory.ClosedAs(new EntryId(EntryKind.Client, full)) is DirectoryClient);
 
     private static ClientEvent EventOf(ClusterFile cluster, ClientEntry client, ClientRightsJson? rights) => new(
         Name: client.Name,

@@ -96,7 +96,7 @@ internal static class DirectoryCommand
                 ?? throw new CommandException(ExitCode.Usage, "--trust takes 64 hexadecimal digits."));
         await using Connection connection = DirectoryRun.Open(session);
         ClientDirectory reader = connection.Client.Directory;
-        ClusterFile cluster = await DirectoryRun.ReadAsync(session, connection, reader.RefreshWithClosedAsync);
+        ClusterFile cluster = await DirectoryRun.ReadAsync(session, connection, reader.RefreshAsync);
         Organisation shown = cluster.Directory.Ownership.Named(session.Get(Named) ?? cluster.Rules.Clients.HomeOf(connection.Client.Identity))
             ?? throw new DirectoryException(
                 $"Name one with --organisation. The cluster has: {EntryFields.List(cluster.Directory.Organisations.Select(one => one.Name), "none")}.");

@@ -98,11 +98,7 @@ internal sealed class Checkup
 
     private async Task CheckStoredAsync(CancellationToken cancellationToken)
     {
-        if (Cluster.Directory.IsUsed)
-        {
-            await _client.Directory.RefreshWithClosedAsync(cancellationToken);
-        }
-
+        await DirectoryViews.PresentAsync(_client, cancellationToken);
         _findings.AddRange(RightChecks.Of(Cluster));
         await CheckEvidenceAsync(cancellationToken);
         _topics = await ListTopicsAsync(cancellationToken);

@@ -31,12 +31,13 @@ public sealed class StolenAdminKeyTests : IDisposable
         await Task.WhenAll(Enumerable.Range(0, 4).Select(index => _cluster.Witness(index).SeenAsync("Reloaded")));
         Assert.NotEqual(0, (await ReadAsync("mallory")).ExitCode);
         Assert.Contains("[closed-entries]", (await _cluster.RunAsync("doctor", "-i", _cluster["new-admin"])).Output, StringComparison.Ordinal);
+        Assert.Contains("is closed", (await _cluster.RunAsync("client", "show", "alice", "-i", _cluster["new-admin"])).Error, StringComparison.Ordinal);
 
         await StepAsync(3, stolen);
         Assert.Contains("mallory", await StepAsync(4, stolen), StringComparison.Ordinal);
         string entries = Regex.Replace(await File.ReadAllTextAsync(_cluster["old.yaml"]), @", ""mallory@default""", "");
         await File.WriteAllTextAsync(_cluster["old.yaml"], Regex.Replace(entries, @"(?m)^ *- .*mallory.*\n( {4}.*\n)*", ""));
-        await StepAsync(6, stolen);
+        Assert.DoesNotContain("loses the right", await StepAsync(6, stolen), StringComparison.Ordinal);
         await _cluster.OkAsync("client", "remove", "mallory", "-i", _cluster["new-admin"], "--yes");
         await StepAsync(8, stolen);
 
@@ -53,6 +54,6 @@ public sealed class StolenAdminKeyTests : IDisposable
         string command = Regex.Match(_runbook, $@"(?m)^{step}\. [^`]*`bft ([^`]+)`").Groups[1].Value.Replace("OLDKEY", stolenKey, StringComparison.Ordinal);
         BftResult result = await BftProcess.ShellAsync($"cd {_cluster.Root}; $BFT {command}", ("BFT_CLUSTER", _cluster.Yaml));
         Assert.True(result.ExitCode == 0, $"{command}: {result}");
-        return result.Output;
+        return result.Output + result.Error;
     }
 }

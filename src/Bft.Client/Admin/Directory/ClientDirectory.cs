@@ -64,14 +64,6 @@ public sealed class ClientDirectory
         return _client.Cluster;
     }
 
-    /// <summary>Also reads the records that close entries. The witnesses' digest does not show those, so a refresh can pass them over.</summary>
-    internal async Task<ClusterFile> RefreshWithClosedAsync(CancellationToken cancellationToken)
-    {
-        await Follower.RefreshAsync(cancellationToken).ConfigureAwait(false);
-        await Follower.RefreshAsync(cancellationToken, hasPublished: true).ConfigureAwait(false);
-        return _client.Cluster;
-    }
-
     /// <summary>
     /// Returns whether the client's settings meet a condition. Before it says no, it reads the directory, if there is
     /// one.

@@ -272,7 +272,10 @@ internal sealed class DirectoryFollower
         Ownership ownership =
             DirectoryAnswer.Choose(known.Ownership, [.. reports.Select(report => report.Value!.Answer)], committee.Size);
         bool isSame = ownership.IsSame(known.Ownership) && !IsCopyOutdated;
-        if (isSame && !hasPublished
+
+        // D2: the digest omits closed entries, so an admin who has read nothing cannot tell those from an empty directory.
+        bool mayMissClosed = _completed == 0 && _copy.Cursor.Positions.Count == 0 && ownership.ManagedBy(_client.Identity) is not null;
+        if (isSame && !hasPublished && !mayMissClosed
             && reports.TrueForAll(report => report.Value!.Digest == known.Digest || (onlyOwn && report.Value.Digest == own)))
         {
             return;
