@@ -29,7 +29,7 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
         }
     }
 
-    public IEnumerable<Finding> Of(GroupReading group) => group.Status?.Topics.SelectMany(topic => Of(group.Name, topic))
+    public IEnumerable<Finding> Of(GroupReading group) => group.Status?.Topics.SelectMany(topic => Of(group.Name, topic)).Concat(Exposed(group.Status)).Concat(Unlisted(group))
         ?? [new Finding("unchecked", group.Name, $"The group '{group.Name}' could not be checked: {group.Problem}", "Run `bft doctor` again.")];
 
     /// <param name="topic">The topic.</param>
@@ -46,6 +46,20 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
                 $"Let that consumer run.{ofGateway} If it is gone for good, name only the others with `bft topic edit {name} --until-done`.");
         }
     }
+
+    /// <summary>A group whose records are all gone no longer names its topics.</summary>
+    private static IEnumerable<Finding> Unlisted(GroupReading group) => group.Status is not { MayLackTopics: true, Topics: [] } ? [] :
+    [
+        new Finding("progress-lost", group.Name, $"Retention has deleted the progress of the group '{group.Name}', so its workers stop.",
+            $"Decide where it continues in each topic, with `bft group reset {Screen.Quoted(group.Name)} --topic TOPIC --from earliest` or `--from latest`."),
+    ];
+
+    private IEnumerable<Finding> Exposed(GroupStatus status) =>
+        from letters in status.LetterTopics
+        from jobs in status.Topics
+        let exposure = DeadLetters.WhyExposed(cluster, jobs.Topic, letters)
+        where exposure is not null
+        select new Finding("wider-rights", letters.Name, exposure, $"Narrow the readers with `bft topic edit {Screen.Quoted(letters.Name)} --remove-read`.");
 
     private IEnumerable<Finding> Of(string group, GroupTopicStatus topic)
     {

@@ -73,7 +73,8 @@ internal sealed class WitnessChecks(ClusterFile cluster, StatusSample now, Statu
         if (status.DamagedCount > 0)
         {
             yield return new Finding("damage", NameOf(answer), $"{who} cannot read {Amounts.Number(status.DamagedCount)} of its records.",
-                "Keep the other witnesses running, because it fetches the records from them. Have its operator check the disk.");
+                "Keep the other witnesses running, because it fetches the records from them. Have its operator check the disk. "
+                + "If no witness has the records, `bft witness check` names their topics, and `bft topic purge` gives those up.");
         }
     }
 
@@ -149,7 +150,7 @@ internal sealed class WitnessChecks(ClusterFile cluster, StatusSample now, Statu
 
     private IEnumerable<Finding> StalledOrders() => _agreed.StalledOrders.Select(order => new Finding("stalled-order", order.Topic.Name,
         $"The order of '{order.Topic}' has been stalled for {Length(TimeSpan.FromSeconds(Math.Min(order.Seconds, int.MaxValue)))}, so its readers wait.",
-        $"Start its orderers. `bft order status {Screen.Quoted(order.Topic.Name)}` names those that are silent."));
+        $"`bft order status {Screen.Quoted(order.Topic.Name)}` says why. Usually its orderers must be started."));
 
     /// <summary>Returns a sentence with a space before it, or nothing if the room is not shrinking.</summary>
     private string TimeLeft(string what, long room, long? roomBefore)

@@ -146,7 +146,8 @@ internal sealed class OrderSurvey(BftClient client, Topic topic)
         if (orderers.Length - barred.Length < quorum)
         {
             return PlainText.Escape($"It needs {quorum} of its {orderers.Length} orderers, but these keys are retired or have lost "
-                + $"their rights: {NamesOf(barred)}. Keys that are not retired get them back with `bft topic edit --orderers`.");
+                + $"their rights: {NamesOf(barred)}. Keys that are not retired get them back with `bft topic edit --orderers`. "
+                + "If the keys are gone for good, the order cannot go on, and `--orderers none` ends it.");
         }
 
         string[] reasons = [.. orderers.Select(one => absent.GetValueOrDefault(one.Key)).OfType<string>()];

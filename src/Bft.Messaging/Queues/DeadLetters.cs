@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text;
 using Bft.Configuration;
-using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -43,22 +42,19 @@ internal static class DeadLetters
     /// <exception cref="PolicyException">It has.</exception>
     public static void ThrowIfExposed(ClusterFile cluster, Topic jobs, Topic letters)
     {
-        if (LetterSources.AppliesTo(letters) || cluster.PolicyFor(letters) is not { } policy)
+        if (WhyExposed(cluster, jobs, letters) is { } exposure)
         {
-            return;
-        }
-
-        foreach (PublicKey reader in policy.Readers)
-        {
-            if (!cluster.MayRead(jobs, reader))
-            {
-                throw new PolicyException(PlainText.Escape(
-                    $"'{cluster.NameOf(reader)}' may not read the topic '{jobs}', but could read its failed jobs in '{letters}'. Give the "
-                    + "dead letters a topic that begins with dead/, where only the readers of a job's topic get its letter, or "
-                    + $"narrow the readers of '{letters}'."));
-            }
+            throw new PolicyException(PlainText.Escape(
+                $"{exposure} Give the dead letters a topic that begins with dead/, where only the readers of a job's topic get its "
+                + $"letter, or narrow the readers of '{letters}'."));
         }
     }
+
+    /// <summary>Returns a sentence that names a reader of the letters who may not read the jobs, or null. It is not escaped.</summary>
+    public static string? WhyExposed(ClusterFile cluster, Topic jobs, Topic letters) =>
+        LetterSources.AppliesTo(letters) ? null : cluster.PolicyFor(letters)?.Readers.Where(reader => !cluster.MayRead(jobs, reader))
+            .Select(reader => $"'{cluster.NameOf(reader)}' may not read the topic '{jobs}', but could read its failed jobs in '{letters}'.")
+            .FirstOrDefault();
 
     private static MessageHeader[] HeadersOf(LetterSource job) =>
         [Header(LetterSources.TopicHeader, job.Topic.Name), Header(LetterSources.PositionHeader, job.Stream.ToString())];

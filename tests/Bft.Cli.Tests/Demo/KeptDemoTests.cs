@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using Bft.Cli.Tests.Support;
 
 namespace Bft.Cli.Tests.Demo;
@@ -41,6 +42,13 @@ public sealed class KeptDemoTests(KeptDemo demo) : IClassFixture<KeptDemo>
             Assert.Contains("mallory", text.Output, StringComparison.Ordinal);
             Assert.Contains("1 proven fault; 4 of 4", text.Output, StringComparison.Ordinal);
             Assert.Contains("mallory", quiet.Output, StringComparison.Ordinal);
+
+            // The doctor names the publisher until it is removed.
+            string[] doctor = ["doctor", "--cluster", yaml, "--identity", "alice"];
+            Assert.Matches(@"mallory.*\[evidence\]", (await BftProcess.RunAsync(doctor)).Output);
+            string without = Regex.Replace(await File.ReadAllTextAsync(yaml), @"  - name: ""mallory""\n.*\n|, ""mallory""", "");
+            await File.WriteAllTextAsync(yaml, without);
+            Assert.DoesNotContain("[evidence]", (await BftProcess.RunAsync(doctor)).Output, StringComparison.Ordinal);
         }
         finally
         {

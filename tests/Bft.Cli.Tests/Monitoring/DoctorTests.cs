@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
@@ -125,6 +126,52 @@ public sealed class DoctorTests : IDisposable
             await Deadline.UntilAsync(() => _cluster.Witness(2).Written()[logged..].Contains("eload", StringComparison.Ordinal), _cluster.Witness(2).Written);
             await File.WriteAllTextAsync(_cluster.Yaml, sound);
         }
+    }
+
+    [ProgramFact("faketime")]
+    public async Task A_wrong_clock_is_named_at_a_witness_and_on_this_machine()
+    {
+        const string Ahead = "FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 faketime -f +5m $BFT";
+        await _cluster.StartAsync(0, 1, 2);
+        ProcessStartInfo start = BftProcess.StartInfo(["-c", $"{Ahead} node -c {_cluster.Yaml} --index 3 --stop-with-input"], ("BFT", BftProcess.Program));
+        start.FileName = "bash";
+        using (BftProcess witness = BftProcess.Start(start))
+        {
+            Assert.Equal("witness 3", (await ExpectAsync(ExitCode.Findings, "clock"))[0].GetProperty("subject").GetString());
+            witness.Input.Close();
+            await witness.EndAsync();
+        }
+
+        await _cluster.StartAsync(3);
+        await ExpectAsync(ExitCode.Ok);
+        BftResult here = await BftProcess.ShellAsync($"{Ahead} doctor -c {_cluster.Yaml}");
+        Assert.Contains("This machine's clock is", here.Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Exposed_dead_letters_and_lost_progress_are_named()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await _cluster.OkAsync("client", "add", "eve");
+        await _cluster.OkAsync("group", "add", "mill", "--members", "client");
+        await _cluster.OkAsync("topic", "add", "failed", "--publish", "client", "--read", "client");
+        await _cluster.OkAsync("publish", "jobs", "one");
+        await _cluster.OkAsync("consume", "jobs", "-g", "mill", "-n", "1", "--dead-letters", "failed");
+        await _cluster.OkAsync("topic", "edit", "failed", "--add-read", "eve");
+        await _cluster.OkAsync([.. CommandsOf((await ExpectAsync(ExitCode.Findings, "wider-rights"))[0]).First(), "eve"]);
+        await ExpectAsync(ExitCode.Ok);
+
+        // Another writer of the group's topic pushes the worker's records out.
+        await _cluster.OkAsync("topic", "add", "group/mill", "--retain-bytes", "40000", "--yes");
+        string junk = _cluster.Write("junk", RandomNumberGenerator.GetBytes(30_000));
+        for (int pushes = 0; pushes < 4; pushes++)
+        {
+            await _cluster.OkAsync("publish", "group/mill", "--file", junk, "-i", "admin");
+        }
+
+        await _cluster.OkAsync(CommandsOf((await ExpectAsync(ExitCode.Findings, "progress-lost"))[0]).First().Select(word => word == "TOPIC" ? "jobs" : word).Append("--yes").ToArray());
+        await _cluster.OkAsync("consume", "jobs", "-g", "mill", "-n", "1");
+        await ExpectAsync(ExitCode.Ok);
     }
 
     [Fact]

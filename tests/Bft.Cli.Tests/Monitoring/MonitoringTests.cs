@@ -40,8 +40,16 @@ public sealed class MonitoringTests
     [ProgramFact("prometheus")]
     public async Task Each_panel_and_each_alert_has_data_and_follows_a_group()
     {
-        int[] ports = [.. FreePorts.Take(7)];
-        using TestCluster cluster = new() { NodeOptions = index => ["--metrics", $"127.0.0.1:{ports[index]}"] };
+        int[] ports = [.. FreePorts.Take(8)];
+        using TemporaryDirectory store = new();
+        File.SetUnixFileMode(
+            store.Write("credentials", "[default]\naws_access_key_id = a\naws_secret_access_key = b\n"u8), UnixFileMode.UserRead);
+        string tiering = store.Write("tiering.yaml", Encoding.UTF8.GetBytes(
+            $"{{endpoint: 'http://127.0.0.1:{ports[7]}', bucket: history, prefix: w0, localBytes: 1GiB, credentialsFile: credentials}}"));
+        using TestCluster cluster = new()
+        {
+            NodeOptions = index => ["--metrics", $"127.0.0.1:{ports[index]}", .. index == 0 ? (string[])["--tiering", tiering] : []],
+        };
         await cluster.StartAsync(0, 1, 2, 3);
         await cluster.OkAsync("client", "add", "orderer");
         await cluster.OkAsync("group", "add", "mill", "--members", "*");
@@ -53,10 +61,9 @@ public sealed class MonitoringTests
         using TestGateway gateway = await new TestGateway(
             cluster, ["--topic", "news", "--amqp", "127.0.0.1:0", "--metrics", $"127.0.0.1:{ports[5]}", .. TestGateway.TlsFor(cluster, days: 3)]).StartAsync();
         using BftProcess doctor = BftProcess.Start("doctor", "-i", "admin", "-c", cluster.Yaml, "--metrics", $"127.0.0.1:{ports[6]}");
-        await using Prometheus prometheus = await Prometheus.StartAsync(cluster, ("bft", ports[..4]), ("others", ports[4..]));
+        await using Prometheus prometheus = await Prometheus.StartAsync(cluster, ("bft", ports[..4]), ("others", ports[4..7]));
 
-        // Only a witness with an object store has the metrics of tiering.
-        IEnumerable<string> metrics = Regex.Matches(Repository.Text("deploy/alerts.yml"), "bft_(?!tiering)[a-z_]+").Select(match => match.Value);
+        IEnumerable<string> metrics = Regex.Matches(Repository.Text("deploy/alerts.yml"), "bft_[a-z_]+").Select(match => match.Value);
         IEnumerable<string> panels = JsonNode.Parse(Repository.Text("deploy/grafana.json"))!["panels"]!.AsArray()
             .SelectMany(panel => panel!["targets"]?.AsArray() ?? []).Select(target => (string)target!["expr"]!);
         foreach (string query in metrics.Concat(panels).Distinct())

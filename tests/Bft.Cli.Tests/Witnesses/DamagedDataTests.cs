@@ -58,7 +58,15 @@ public sealed class DamagedDataTests
         }
 
         Assert.Contains("ledger", (await cluster.OkAsync("topic", "list")).Output, StringComparison.Ordinal);
+        Assert.Contains("[damage]", (await cluster.RunAsync("doctor")).Output, StringComparison.Ordinal);
         await cluster.OkAsync("topic", "purge", "ledger", "--yes");
+        await cluster.OkAsync("topic", "purge", "other", "--yes");
+        for (int look = 0; await cluster.RunAsync("doctor") is { ExitCode: not 0 } checkup; look++)
+        {
+            Assert.True(look < 90, checkup.ToString());
+            await Task.Delay(1000);
+        }
+
         await cluster.OkAsync("publish", "ledger", "--message", "anew");
         Assert.Contains("anew", (await cluster.OkAsync("subscribe", "ledger", "--until-end")).Output, StringComparison.Ordinal);
     }

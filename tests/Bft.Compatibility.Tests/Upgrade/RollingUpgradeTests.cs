@@ -34,6 +34,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
             await WhenCaughtUpAsync(cluster, witnesses);
             if (index == 1)
             {
+                Assert.Contains("releases", await FindingsAsync(cluster));
                 await publisher.FinishAsync();
                 publisher.Start(today, "--compress");
                 await subscriber.KillAsync();
@@ -43,6 +44,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
             await load.WhenNewLinesArriveAsync();
         }
 
+        Assert.DoesNotContain("releases", await FindingsAsync(cluster));
         await load.FinishAsync();
         load.AddSubscriber("late-old", released);
         load.AddSubscriber("late-new", today);
@@ -76,6 +78,13 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
 
         bool HoldsWanted(StoredStream[] held) =>
             wanted.All(stream => held.Any(own => own.Id == stream.Id && own.Tip >= stream.Tip));
+    }
+
+    private static async Task<string?[]> FindingsAsync(ProcessCluster cluster)
+    {
+        await using ChildProcess doctor = new(Programs.Bft, cluster.Folder.Root, ["doctor", "--identity", "client", "--json"]);
+        await doctor.EndedAsync();
+        return [.. doctor.Output.Events("finding").Select(finding => finding.GetProperty("kind").GetString())];
     }
 
     private static async Task<int> ProvenLinesAsync(ProcessCluster cluster, LoadPublisher publisher, string program)

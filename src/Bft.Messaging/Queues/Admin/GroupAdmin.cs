@@ -63,7 +63,7 @@ public sealed class GroupAdmin
             });
         }
 
-        return new GroupStatus { Topics = statuses, UnlistedTopics = unlisted, MayLackTopics = !history.IsWhole };
+        return new GroupStatus { Topics = statuses, UnlistedTopics = unlisted, MayLackTopics = !history.IsWhole, LetterTopics = history.LetterTopics };
     }
 
     /// <summary>Finds out what it would do to continue at the oldest job that is kept, or after the newest. It changes nothing.</summary>

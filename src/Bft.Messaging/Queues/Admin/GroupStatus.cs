@@ -111,4 +111,7 @@ public sealed record GroupStatus
 
     /// <summary>Whether retention has deleted records of the group, so that a topic that is not listed needs a reset.</summary>
     public bool MayLackTopics { get; internal init; }
+
+    /// <inheritdoc cref="GroupHistory.LetterTopics"/>
+    internal IReadOnlyList<Topic> LetterTopics { get; init; } = [];
 }
