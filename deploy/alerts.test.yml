@@ -299,3 +299,12 @@ tests:
         eval_time: 92h
         exp_samples:
           - {labels: '{share="append_only_orders"}', value: 1}
+
+  - name: The doctor stops
+    interval: 1m
+    input_series:
+      - {series: 'bft_doctor_checked_timestamp_seconds{job="doctor"}', values: 0+60x4 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples: [{labels: '{alertname="BftDoctorStale"}', value: 1}]

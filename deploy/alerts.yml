@@ -177,7 +177,7 @@ groups:
           summary: The cluster has a problem of the kind {{ $labels.kind }}. `bft doctor` says what to do.
 
       - alert: BftDoctorStale
-        expr: time() - bft_doctor_checked_timestamp_seconds > 1800
+        expr: time() - max_over_time(bft_doctor_checked_timestamp_seconds[7d]) > 1800
         labels: {severity: warning}
         annotations:
-          summary: No checkup has ended for half an hour, so the figures of the groups are old.
+          summary: No checkup has ended for half an hour, so the alerts on groups cannot fire. Start `bft doctor --metrics`.

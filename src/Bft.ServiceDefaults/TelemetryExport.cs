@@ -25,7 +25,7 @@ internal sealed class TelemetryExport : IDisposable
 
     private readonly TracerProvider? _traces;
 
-    private TelemetryExport(string service, string? instance, Meter? own, bool isScraped, Uri? collector, Action<string>? onFailed)
+    private TelemetryExport(string service, string? instance, Meter? own, bool isScraped, Uri? collector, Action<string>? onFailed, int? seriesMax)
     {
         ResourceBuilder resource = ResourceBuilder.CreateEmpty()
             .AddService(service, serviceVersion: ProcessMetrics.Version, serviceInstanceId: instance)
@@ -34,7 +34,8 @@ internal sealed class TelemetryExport : IDisposable
         // One process can hold several witnesses, each with a meter of the same name.
         MeterProviderBuilder metrics = Sdk.CreateMeterProviderBuilder().SetResourceBuilder(resource)
             .AddMeter(own?.Name ?? ClientSource)
-            .AddView(instrument => own is null || instrument.Meter == own ? null : MetricStreamConfiguration.Drop);
+            .AddView(instrument => own is not null && instrument.Meter != own ? MetricStreamConfiguration.Drop
+                : seriesMax is null ? null : new MetricStreamConfiguration { CardinalityLimit = seriesMax });
         if (isScraped)
         {
             metrics.AddPrometheusExporter(prometheus =>
@@ -82,9 +83,10 @@ internal sealed class TelemetryExport : IDisposable
     /// <param name="isScraped">Whether a <see cref="MetricsServer"/> serves the metrics.</param>
     /// <param name="collector">The OTLP endpoint, if any.</param>
     /// <param name="onFailed">Is told why exports fail, whenever the cause changes.</param>
+    /// <param name="seriesMax">The most series of one metric, if the library's 2,000 are too few.</param>
     public static TelemetryExport? Start(
-        string service, string? instance, Meter? own, bool isScraped, Uri? collector, Action<string>? onFailed = null) =>
-        isScraped || collector is not null ? new TelemetryExport(service, instance, own, isScraped, collector, onFailed) : null;
+        string service, string? instance, Meter? own, bool isScraped, Uri? collector, Action<string>? onFailed = null, int? seriesMax = null) =>
+        isScraped || collector is not null ? new TelemetryExport(service, instance, own, isScraped, collector, onFailed, seriesMax) : null;
 
     public void Dispose()
     {

@@ -69,7 +69,7 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
         int pages = Math.Max(1, (list.Letters.Count + DeadLettersPerPage - 1) / DeadLettersPerPage);
         page = Math.Clamp(page, 1, pages);
         IEnumerable<DeadLetter> shown = list.Letters.Reverse().Skip((page - 1) * DeadLettersPerPage).Take(DeadLettersPerPage);
-        return new DeadLettersAnswer(list.Letters.Count, page, pages, shown.Select(letter => new DeadLetterRow(
+        return new DeadLettersAnswer(list.Letters.Count, page, pages, DeadLetterView.WarningsOf(list), shown.Select(letter => new DeadLetterRow(
             Id: letter.Id,
             Topic: PlainText.Escape(letter.Topic.Name),
             ExactTopic: letter.Topic.Name,

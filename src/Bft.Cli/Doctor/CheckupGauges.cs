@@ -16,7 +16,8 @@ internal sealed class CheckupGauges : IDisposable
         AddOfGroups("bft_group_open_jobs", "The jobs that a group has not finished.", (topic, _) => topic.Open);
         AddOfGroups("bft_group_running_jobs", "The open jobs that its workers hold.", (topic, _) => topic.Running);
         AddOfGroups("bft_group_delayed_jobs", "The open jobs that wait for their time.", (topic, _) => topic.Delayed);
-        AddOfGroups("bft_group_oldest_job_seconds", "How long its oldest job that is due has waited.", (topic, now) => AgeOf(topic.WaitingSince, now));
+        AddOfGroups("bft_group_oldest_job_seconds", "How long its oldest job that is due has waited.", (topic, now) =>
+            topic is { WaitingSince: null, IsExact: false } && topic.Open > topic.Delayed + topic.Running ? null : AgeOf(topic.WaitingSince, now));
         AddOfGroups("bft_group_dead_letters", "Its dead letters that nobody has retried or removed.", (topic, _) => topic.DeadLetters);
         Add("bft_consumer_held_messages", "The messages that a topic keeps until a consumer is done.", last =>
             last.Checkup.Holds.Select(one => One(one.Hold.Messages, ("topic", one.Topic.Name), ("consumer", one.Hold.Consumer))));

@@ -40,7 +40,7 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
         if (now - hold.Oldest > limits.Hold || (isFilling && hold.Messages > 0))
         {
             string name = Screen.Quoted(cluster.RulesOf(topic).Entry!.Name);
-            string ofGateway = TopicConsumers.IsGroup(hold.Consumer) ? "" : " If it is a gateway, its route GET /clients names the sessions and cursors that are behind.";
+            string ofGateway = TopicConsumers.IsGroup(hold.Consumer) ? "" : " If it is a gateway, `bft queues` and its route GET /clients show who is behind.";
             yield return new Finding("held-messages", topic.Name,
                 $"The topic '{topic}' cannot delete its old messages, because {HoldView.TextOf(hold, now)}.",
                 $"Let that consumer run.{ofGateway} If it is gone for good, name only the others with `bft topic edit {name} --until-done`.");

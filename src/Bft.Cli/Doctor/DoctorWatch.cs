@@ -13,10 +13,13 @@ internal static class DoctorWatch
     /// <summary>A slow checkup is followed by a long pause, so that it does not load a large cluster.</summary>
     private const int PauseFactor = 4;
 
+    private const int SeriesMax = 20_000;
+
     public static async Task RunAsync(Session session, Connection connection, AgeLimits limits, IPEndPoint address)
     {
         using CheckupGauges gauges = new();
-        using TelemetryExport? telemetry = TelemetryExport.Start("bft-doctor", null, gauges.Meter, isScraped: true, collector: null);
+        using TelemetryExport? telemetry =
+            TelemetryExport.Start("bft-doctor", null, gauges.Meter, isScraped: true, collector: null, seriesMax: SeriesMax);
         try
         {
             await using WebApplication? server = await MetricsServer.StartAsync(

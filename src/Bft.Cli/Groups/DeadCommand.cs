@@ -74,14 +74,9 @@ internal static class DeadCommand
             session.Note($"Messages in topic '{group.Admin.DeadLetterTopic}' that are no dead letters of this group are left out ({list.Foreign:N0}).");
         }
 
-        if (list.HasWithheld)
+        foreach (string warning in DeadLetterView.WarningsOf(list))
         {
-            Session.Warn("Some dead letters are left out, because this identity may not read their jobs, or those are purged.");
-        }
-
-        if (!list.IsComplete)
-        {
-            Session.Warn("There are more dead letters. They appear when these are retried or removed.");
+            Session.Warn(warning);
         }
     }
 

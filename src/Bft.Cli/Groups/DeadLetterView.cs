@@ -22,6 +22,19 @@ internal static class DeadLetterView
         ?? (details.IsLarge ? "The job is a large message, which only a worker or `bft subscribe` assembles."
             : "The job cannot be read from its topic, and the letter has no copy.");
 
+    public static IEnumerable<string> WarningsOf(DeadLetterList list)
+    {
+        if (list.HasWithheld)
+        {
+            yield return "Some dead letters are left out, because this identity may not read their jobs, or those are purged.";
+        }
+
+        if (!list.IsComplete)
+        {
+            yield return "There are more dead letters. They appear when these are retried or removed.";
+        }
+    }
+
     public static void ShowList(Session session, string group, IReadOnlyList<DeadLetter> letters)
     {
         TextTable table = new("Id", "Topic", "Sender", ">Deliveries", "Job", "Reason");

@@ -48,7 +48,11 @@ public sealed class DoctorTests : IDisposable
         await _cluster.RunAsync("consume", "jobs", "-g", "mill", "-n", "2", "--max-deliver", "3", "--exec", "grep behind");
         JsonElement dead = (await ExpectAsync(ExitCode.Findings, "dead-letters"))[0];
         Assert.Contains("bad", (await _cluster.OkAsync(CommandsOf(dead).First())).Output, StringComparison.Ordinal);
-        await _cluster.OkAsync("dead", "remove", "mill", "--all");
+
+        // A retried letter waits like any job.
+        await _cluster.OkAsync("dead", "retry", "mill", "--all");
+        await ExpectAsync(ExitCode.Findings, "lag");
+        await _cluster.OkAsync("consume", "jobs", "-g", "mill", "-n", "1");
         await ExpectAsync(ExitCode.Ok);
 
         await _cluster.OkAsync("topic", "add", "jobs", "--publish", "*", "--read", "*", "--retain-age", "90d", "--yes");

@@ -29,7 +29,7 @@ internal sealed record GroupTopicRow(
 
 internal sealed record MemberRow(string Name, string? Client, string State, long Jobs, bool Leader, double AgeSeconds);
 
-internal sealed record DeadLettersAnswer(int Count, int Page, int Pages, IEnumerable<DeadLetterRow> Letters) : Answer;
+internal sealed record DeadLettersAnswer(int Count, int Page, int Pages, IEnumerable<string> Warnings, IEnumerable<DeadLetterRow> Letters) : Answer;
 
 /// <summary>Each field is a name and a text.</summary>
 internal sealed record DeadLetterAnswer(IEnumerable<string[]> Fields, string? Payload) : Answer;

@@ -77,14 +77,16 @@ function deadLetters(visit, group) {
 
   // The list costs a reading of all dead letters, so its pauses are long.
   const read = visit.poll(async (request) => {
-    /** @type {{count: number, page: number, pages: number, letters: Letter[]}} */
-    const { count, page, pages, letters } = await visit.call("dead", { group, page: address().get("dead") ?? "1" }, request);
+    /** @type {{count: number, page: number, pages: number, warnings: string[], letters: Letter[]}} */
+    const { count, page, pages, warnings, letters } =
+      await visit.call("dead", { group, page: address().get("dead") ?? "1" }, request);
     shownPage = page;
     newer.hidden = page === 1;
     older.hidden = page === pages;
     update(rows, [table(["Id:mono", "Topic", "Sender", "Deliveries:number", "Job", "Reason"], letters.map((one) => letterRow(one, group)))]);
     const extent = pages > 1 ? `This is page ${page} of ${pages}, of ${number(count)} letters. Each worker's newest come first. ` : "";
-    return count === 0 ? "The group has no dead letters." : `${extent}Use bft dead to retry or remove a letter.`;
+    const sentences = count > 0 ? [`${extent}Use bft dead to retry or remove a letter.`, ...warnings] : warnings;
+    return sentences.join(" ") || "The group has no dead letters.";
   }, status, 3000, 20);
 
   /** @param {number} page */

@@ -19,7 +19,12 @@ internal sealed class SessionList(Broker broker) : IClientSource
         return true;
     }
 
-    private static ClientRow RowOf(MqttSession session) => new(
-        IdPrefix + session.ClientId, session.User.Name, session.Client?.Address, session.OfflineSince, session.Filters.Count,
-        session.Queue.QueuedMessages, [.. session.Queue.Ranges.Select(range => range.Topic.Name)]);
+    /// <summary>A shared subscription keeps its messages for any of its members, so each of them shows those.</summary>
+    private static ClientRow RowOf(MqttSession session)
+    {
+        DeliveryQueue[] queues = [session.Queue, .. session.Groups.Values.Select(group => group.Queue)];
+        return new ClientRow(
+            IdPrefix + session.ClientId, session.User.Name, session.Client?.Address, session.OfflineSince, session.Filters.Count,
+            queues.Sum(queue => queue.QueuedMessages), [.. queues.SelectMany(queue => queue.Ranges).Select(range => range.Topic.Name).Distinct()]);
+    }
 }

@@ -49,6 +49,9 @@ internal sealed class DeadLetterIndex
 
     public int WithheldBatches { get; private set; }
 
+    /// <summary>Whether the group has another topic of dead letters, which this client may not read.</summary>
+    public bool LacksOtherTopic { get; set; }
+
     /// <summary>The jobs that have a letter, in the order of those letters' streams and positions.</summary>
     public IEnumerable<DeadJob> Jobs =>
         _jobs.Values.Where(job => job.Letter is not null).OrderBy(job => JobId.Of(job.Letter!.Position), JobId.Order);

@@ -44,8 +44,9 @@ public sealed class GroupAdmin
         await history.Members.AskTimesAsync(Client, GroupHistory.TopicOf(Group), cancellationToken).ConfigureAwait(false);
         List<Topic> topics = topic is null ? await TopicsOfAsync(history.Log, cancellationToken).ConfigureAwait(false) : [new Topic(topic)];
         int unlisted = topic is null ? history.Log.Subjects.Count() - topics.Count : 0;
+        Topic[] letterTopics = LetterTopicsOf(history);
         List<DeadLetterIndex> dead = [];
-        foreach (Topic letters in LetterTopicsOf(history).Where(one => Client.Cluster.MayRead(one, Client.Identity)))
+        foreach (Topic letters in letterTopics.Where(one => Client.Cluster.MayRead(one, Client.Identity)))
         {
             dead.Add(await DeadLetterIndex.ReadAsync(Client, history, letters, _options.ReadBytesMax, cancellationToken).ConfigureAwait(false));
         }
@@ -53,13 +54,16 @@ public sealed class GroupAdmin
         List<GroupTopicStatus> statuses = [];
         foreach (Topic jobs in topics)
         {
-            // M3: who may not read the jobs gets none of their letters, and can count only the batches that hold them.
-            int withheld = Client.Cluster.MayRead(jobs, Client.Identity) ? 0 : dead.Sum(index => index.WithheldBatches);
+            // M3: who may not read the jobs can count only the batches with their letters, and only in a topic that no other group shares.
+            List<DeadLetterIndex> withheld = Client.Cluster.MayRead(jobs, Client.Identity) ? [] : dead.FindAll(index => index.HasWithheld);
+            int count = dead.Sum(index => index.CountFor(jobs))
+                + withheld.Where(index => index.Topic == history.UsualLetters).Sum(index => index.WithheldBatches);
+            bool hasSeenAll = dead.Count == letterTopics.Length && withheld is [];
             GroupTopicStatus status = await StatusOfAsync(history, jobs, cancellationToken).ConfigureAwait(false);
             statuses.Add(status with
             {
-                DeadLetters = dead is [] ? null : withheld + dead.Sum(index => index.CountFor(jobs)),
-                IsExact = status.IsExact && withheld == 0 && dead.TrueForAll(index => index.IsComplete),
+                DeadLetters = count > 0 || hasSeenAll ? count : null,
+                IsExact = status.IsExact && (count == 0 || hasSeenAll) && dead.TrueForAll(index => index.IsComplete),
             });
         }
 
@@ -168,8 +172,8 @@ public sealed class GroupAdmin
     private static Predicate<DeadLetterIndex> HasLettersOf(string? topic) => index => AllOf(index, topic).Length > 0;
 
     private bool MayLack(DeadLetterIndex index, string? topic) =>
-        index.HasWithheld && (topic is null || Topic.WhyIllegal(topic) is not null
-            || !Client.Cluster.MayRead(new Topic(topic), Client.Identity) || Client.LastPurgeOf(new Topic(topic)) is not null);
+        index.LacksOtherTopic || (index.HasWithheld && (topic is null || Topic.WhyIllegal(topic) is not null
+            || !Client.Cluster.MayRead(new Topic(topic), Client.Identity) || Client.LastPurgeOf(new Topic(topic)) is not null));
 
     /// <summary>Of several topics of dead letters, it takes the newest that has wanted ones. The others then count as more letters.</summary>
     private async Task<(GroupHistory, DeadLetterIndex)> ReadLettersAsync(Predicate<DeadLetterIndex> hasWanted, CancellationToken cancellationToken)
@@ -185,6 +189,7 @@ public sealed class GroupAdmin
         List<DeadLetterIndex> wanted = indexes.FindAll(hasWanted);
         DeadLetterIndex chosen = wanted.FirstOrDefault(indexes[0]);
         chosen.IsComplete &= wanted.Count <= 1;
+        chosen.LacksOtherTopic = indexes.Count < all.Length;
         _recordedLetters = chosen.Topic.Name;
         return (history, chosen);
     }
@@ -227,15 +232,20 @@ public sealed class GroupAdmin
 
         // A mark outlives a job that retention has deleted, until a member notices.
         long running = Math.Min(backlog.Open, status.Members.Where(member => member.State == GroupMemberState.Working).Sum(member => member.Jobs));
+        DateTimeOffset? oldest = backlog.Streams.Min(stream => stream.Oldest);
+
+        // Jobs also wait after a failure, a retry or their worker's crash. Unread ones may be delayed, and count only without a live member.
+        bool haveOthersWaited = backlog.Open > backlog.Delayed + running
+            && (backlog.IsExact || status.Members.All(member => member.State == GroupMemberState.Silent));
         return status with
         {
             Open = backlog.Open,
             Running = running,
             Delayed = Math.Min(backlog.Delayed, backlog.Open - running),
-            Oldest = backlog.Streams.Min(stream => stream.Oldest),
+            Oldest = oldest,
             IsExact = backlog.IsExact,
             Failing = backlog.Failing,
-            WaitingSince = backlog.WaitingSince,
+            WaitingSince = backlog.WaitingSince ?? (haveOthersWaited ? oldest : null),
         };
     }
 }

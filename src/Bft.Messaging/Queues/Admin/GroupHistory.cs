@@ -35,14 +35,14 @@ internal sealed class GroupHistory : IRecordSink
     /// <summary>The keys that have written records, and so were members then.</summary>
     public HashSet<PublicKey> Writers { get; } = []; // bound: the streams of the group's topic
 
+    public Topic UsualLetters => new($"dead/{_group}");
+
     /// <summary>The topics of dead letters that its leaders have used, with the last one first. There is at least one.</summary>
     public Topic[] LetterTopics =>
         [.. _letterTopics.OrderByDescending(named => named.Value).Select(named => named.Key).DefaultIfEmpty(UsualLetters)];
 
     /// <summary>Whether no progress is lost, not even in a topic of which no record is left.</summary>
     public bool IsWhole => Log.HasAllTopics;
-
-    private Topic UsualLetters => new($"dead/{_group}");
 
     /// <summary>An operator is no member, so its record has no run.</summary>
     private MemberState Operator => new() { TimeMs = Math.Max(_bus.Now.ToUnixTimeMilliseconds(), 0) };
