@@ -29,8 +29,9 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
         }
     }
 
-    public IEnumerable<Finding> Of(GroupReading group) => group.Status?.Topics.SelectMany(topic => Of(group.Name, topic)).Concat(Exposed(group.Status)).Concat(Unlisted(group))
-        ?? [new Finding("unchecked", group.Name, $"The group '{group.Name}' could not be checked: {group.Problem}", "Run `bft doctor` again.")];
+    public IEnumerable<Finding> Of(GroupReading group) => group.Status is { } status
+        ? [.. status.Topics.SelectMany(topic => Of(group.Name, topic)), .. Exposed(status), .. Unlisted(group)]
+        : [new Finding("unchecked", group.Name, $"The group '{group.Name}' could not be checked: {group.Problem}", "Run `bft doctor` again.")];
 
     /// <param name="topic">The topic.</param>
     /// <param name="hold">What it keeps for one consumer.</param>
