@@ -690,7 +690,8 @@ public sealed class OrderTests : DirectoryCluster
     {
         await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Bids, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(1) }));
         await PublishAsync(await AddAsync("bob@globex"), Bids, "gone", "gone too");
-        await UntilAsync(async () => await ReadAsync(Listed, Bids) is []);
+        await UntilDeletedAsync(Listed, Bids);
+        Assert.Empty(await ReadAsync(Listed, Bids));
         await using Running running = await BeginAsync("a@acme");
 
         Assert.Empty(await ReadAsync(Listed, Bids, InOrder));
