@@ -34,8 +34,7 @@ internal sealed class TelemetryExport : IDisposable
         // One process can hold several witnesses, each with a meter of the same name.
         MeterProviderBuilder metrics = Sdk.CreateMeterProviderBuilder().SetResourceBuilder(resource)
             .AddMeter(own?.Name ?? ClientSource)
-            .AddView(instrument => own is not null && instrument.Meter != own ? MetricStreamConfiguration.Drop
-                : seriesMax is null ? null : new MetricStreamConfiguration { CardinalityLimit = seriesMax });
+            .AddView(instrument => ViewOf(instrument, own, seriesMax));
         if (isScraped)
         {
             metrics.AddPrometheusExporter(prometheus =>
@@ -177,5 +176,16 @@ internal sealed class TelemetryExport : IDisposable
         }
 
         return null;
+    }
+
+    /// <summary>A process may have several meters with one name, and each export shows only its own.</summary>
+    private static MetricStreamConfiguration? ViewOf(Instrument instrument, Meter? own, int? seriesMax)
+    {
+        if (own is not null && instrument.Meter != own)
+        {
+            return MetricStreamConfiguration.Drop;
+        }
+
+        return seriesMax is null ? null : new MetricStreamConfiguration { CardinalityLimit = seriesMax };
     }
 }

@@ -266,9 +266,11 @@ internal static class ClientCommand
         ]));
     }
 
-    private static bool IsClosed(ClusterFile cluster, string name, PublicKey self) =>
-        ((string[])[name, $"{name}@{cluster.Rules.Clients.HomeOf(self)}"]).Any(
-            full => cluster.Directory.ClosedAs(new EntryId(EntryKind.Client, full)) is DirectoryClient);
+    private static bool IsClosed(ClusterFile cluster, string name, PublicKey self)
+    {
+        string full = cluster.Rules.Clients.HomeOf(self) is { } home ? DirectoryNames.FullOf(name, home) : name;
+        return cluster.Directory.ClosedAs(new EntryId(EntryKind.Client, full)) is DirectoryClient;
+    }
 
     private static ClientEvent EventOf(ClusterFile cluster, ClientEntry client, ClientRightsJson? rights) => new(
         Name: client.Name,

@@ -11,6 +11,9 @@ internal static class RightChecks
 
     public static IEnumerable<Finding> Of(ClusterFile cluster) => [.. Closed(cluster), .. Overridden(cluster)];
 
+    private static string SomeOf(string[] names) =>
+        string.Join(", ", names.Take(NamesShown)) + (names.Length > NamesShown ? " and others" : "");
+
     private static IEnumerable<Finding> Closed(ClusterFile cluster)
     {
         foreach (Organisation owner in cluster.Directory.Organisations)
@@ -19,7 +22,7 @@ internal static class RightChecks
             {
                 yield return new Finding("closed-entries", owner.Name,
                     $"Nobody can use these entries of '{owner.Name}', because their last change no longer counts: "
-                    + $"{string.Join(", ", closed.Take(NamesShown))}{(closed.Length > NamesShown ? " and others" : "")}.",
+                    + $"{SomeOf(closed)}.",
                     "Have its admin add or remove each. `bft directory show --trust OLDKEY` prints a former admin's entries for `bft directory apply`.");
             }
         }
@@ -39,10 +42,10 @@ internal static class RightChecks
             PublicKey[] extra = [.. applied.Publishers.Except(meant.Publishers).Union(applied.Readers.Except(meant.Readers))];
             if (extra.Length > 0)
             {
-                string names = string.Join(", ", extra.Select(cluster.LabelOf).Order(StringComparer.Ordinal).Take(NamesShown));
+                string names = SomeOf([.. extra.Select(cluster.LabelOf).Order(StringComparer.Ordinal)]);
                 yield return new Finding("wider-rights", entry.Name,
                     $"The entry '{applied.Pattern}' in cluster.yaml overrides the directory's entry '{entry.Name}', and gives more rights to "
-                    + $"{names}{(extra.Length > NamesShown ? " and others" : "")}.",
+                    + $"{names}.",
                     "Remove or narrow that entry in every cluster.yaml, and reload the witnesses.");
             }
         }

@@ -28,8 +28,12 @@ internal sealed class OpenStreams(StateLock stateLock) : IClientSource
 
     public bool TryRemove(string id)
     {
-        bool isOpen = _open.Remove(id, out (ClientRow Row, CancellationTokenSource End) stream);
-        _ = isOpen ? stream.End.CancelAsync() : Task.CompletedTask;
-        return isOpen;
+        if (!_open.Remove(id, out (ClientRow Row, CancellationTokenSource End) stream))
+        {
+            return false;
+        }
+
+        _ = stream.End.CancelAsync();
+        return true;
     }
 }

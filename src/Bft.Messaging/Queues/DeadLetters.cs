@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Bft.Configuration;
+using Bft.Crypto;
 using Bft.Protocol;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
@@ -51,10 +52,23 @@ internal static class DeadLetters
     }
 
     /// <summary>Returns a sentence that names a reader of the letters who may not read the jobs, or null. It is not escaped.</summary>
-    public static string? WhyExposed(ClusterFile cluster, Topic jobs, Topic letters) =>
-        LetterSources.AppliesTo(letters) ? null : cluster.PolicyFor(letters)?.Readers.Where(reader => !cluster.MayRead(jobs, reader))
-            .Select(reader => $"'{cluster.NameOf(reader)}' may not read the topic '{jobs}', but could read its failed jobs in '{letters}'.")
-            .FirstOrDefault();
+    public static string? WhyExposed(ClusterFile cluster, Topic jobs, Topic letters)
+    {
+        if (LetterSources.AppliesTo(letters) || cluster.PolicyFor(letters) is not { } policy)
+        {
+            return null;
+        }
+
+        foreach (PublicKey reader in policy.Readers)
+        {
+            if (!cluster.MayRead(jobs, reader))
+            {
+                return $"'{cluster.NameOf(reader)}' may not read the topic '{jobs}', but could read its failed jobs in '{letters}'.";
+            }
+        }
+
+        return null;
+    }
 
     private static MessageHeader[] HeadersOf(LetterSource job) =>
         [Header(LetterSources.TopicHeader, job.Topic.Name), Header(LetterSources.PositionHeader, job.Stream.ToString())];

@@ -12,7 +12,9 @@ public sealed class OperatorNameTests
         string[] names = ["acme", "globex", "initech", "123"];
         foreach (string name in names)
         {
-            await BftProcess.RunAsync("witness", "init", "--address", $"https://w{name}.example:7400", "--out", folder[name], "--organisation", name);
+            BftResult witness = await BftProcess.RunAsync(
+                "witness", "init", "--address", $"https://w{name}.example:7400", "--out", folder[name], "--organisation", name);
+            Assert.True(witness.ExitCode == 0, witness.ToString());
         }
 
         BftResult made = await BftProcess.RunAsync(

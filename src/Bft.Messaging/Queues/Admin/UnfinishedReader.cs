@@ -18,6 +18,7 @@ internal sealed class UnfinishedReader
     private readonly Dictionary<StreamId, Sequence> _ends = []; // bound: the topic's streams
     private readonly MessageFetcher _fetcher;
     private readonly TimeProvider _time;
+    private readonly TopicProgress _progress;
 
     /// <param name="client">Reads.</param>
     /// <param name="topic">The topic.</param>
@@ -26,6 +27,7 @@ internal sealed class UnfinishedReader
     public UnfinishedReader(BftClient client, Topic topic, IReadOnlyList<StreamInfo> kept, TopicProgress progress)
     {
         _time = client.Time;
+        _progress = progress;
         TopicStreams streams = new(client, topic);
         ILookup<StreamKey, JobRange> finished = progress.Finished.ToLookup(range => range.Stream);
         foreach (StreamInfo stream in kept)
@@ -37,11 +39,7 @@ internal sealed class UnfinishedReader
             }
         }
 
-        _fetcher = new MessageFetcher(streams)
-        {
-            OnWithheld = batch => WithheldBatches += progress.SkipFinished(
-                new JobId(StreamKey.Of(batch.Stream), new Offset(batch.Sequence.Value, 0))).Sequence == batch.Sequence.Value ? 1 : 0,
-        };
+        _fetcher = new MessageFetcher(streams) { OnWithheld = CountWithheld };
     }
 
     /// <summary>The unfinished ranges that the limit has left unread, in order within each stream.</summary>
@@ -110,6 +108,15 @@ internal sealed class UnfinishedReader
         }
 
         return new Sequence(last);
+    }
+
+    private void CountWithheld(Slot batch)
+    {
+        JobId first = new(StreamKey.Of(batch.Stream), new Offset(batch.Sequence.Value, 0));
+        if (_progress.SkipFinished(first).Sequence == batch.Sequence.Value)
+        {
+            WithheldBatches++;
+        }
     }
 
     private void Take(DeliveredBatch batch, Action<Delivery> onMessage)
