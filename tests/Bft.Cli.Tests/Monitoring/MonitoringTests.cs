@@ -71,6 +71,12 @@ public sealed class MonitoringTests
             await prometheus.UntilAsync(query.Replace("$__rate_interval", "1m", StringComparison.Ordinal));
         }
 
+        // An alert has data only while it fires. With `bool`, a comparison has data whenever its two sides match.
+        foreach (string alert in await prometheus.AlertExpressionsAsync())
+        {
+            await prometheus.UntilAsync(Regex.Replace(alert, " (==|<|>|>=) ", "$0bool ").Replace(" unless ", " and ", StringComparison.Ordinal));
+        }
+
         await prometheus.UntilAsync("""ALERTS{alertname="BftCertificateExpiring"} and on () ALERTS{alertname="BftDeadLetters", group="mill"}""");
         await prometheus.UntilAsync("""bft_group_open_jobs{topic="jobs"} == 1 and bft_group_oldest_job_seconds > 0""");
         await cluster.OkAsync("dead", "remove", "mill", "--all");

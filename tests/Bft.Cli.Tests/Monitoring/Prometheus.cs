@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text;
+using System.Text.Json.Nodes;
 using Bft.Cli.Processes;
 using Bft.Cli.Tests.Support;
 using Bft.Style.Tests;
@@ -38,6 +39,16 @@ internal sealed class Prometheus(BftProcess process, int port) : IAsyncDisposabl
             Assert.True(look < 480, $"There is no data for {query}");
             await Task.Delay(250);
         }
+    }
+
+    /// <summary>Returns the expression of each alert, and asserts that Prometheus has evaluated all of them without an error.</summary>
+    public async Task<string[]> AlertExpressionsAsync()
+    {
+        JsonNode answer = JsonNode.Parse(await _http.GetStringAsync($"http://127.0.0.1:{port}/api/v1/rules"))!;
+        JsonNode[] rules = [.. answer["data"]!["groups"]!.AsArray().SelectMany(group => group!["rules"]!.AsArray()).OfType<JsonNode>()];
+        Assert.NotEmpty(rules);
+        Assert.All(rules, rule => Assert.Equal("ok", (string)rule["health"]!));
+        return [.. rules.Select(rule => (string)rule["query"]!)];
     }
 
     public async ValueTask DisposeAsync()
