@@ -166,7 +166,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The group {{ $labels.group }} has given up jobs of {{ $labels.topic }}. `bft dead list` shows them.
+          summary: The group {{ $labels.group }} has given up jobs{{ with $labels.topic }} of {{ . }}{{ end }}. `bft dead list` shows them.
 
       # The kinds that are left out have alerts of their own.
       - alert: BftFinding

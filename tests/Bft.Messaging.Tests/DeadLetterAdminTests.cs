@@ -40,14 +40,15 @@ public sealed class DeadLetterAdminTests : GroupTest
         GroupAdmin unaided = new(Alice, "workers");
         await unaided.DropDeadLettersAsync([(await unaided.ListDeadLettersAsync(null, Limit)).Letters[0].Id], Limit);
         await StatusAsync(status => status.DeadLetters == 1, unaided);
-        Assert.Equal("dead/mill", unaided.DeadLetterTopic.Name);
 
         // A change of that topic hides no earlier letter.
         await PublishAsync("jobs", "three");
         await WorkAsync("jobs", 1, job => job.TermAsync("in the usual topic"), other with { DeadLetterTopic = null });
         await StatusAsync(status => status.DeadLetters == 2, unaided);
-        Assert.True((await unaided.DropAllDeadLettersAsync(null, Limit)).HasMore);
-        Assert.Equal("of the others", Assert.Single((await unaided.ListDeadLettersAsync(null, Limit)).Letters).Reason);
+        IReadOnlyList<DeadLetter> both = (await unaided.ListDeadLettersAsync(null, Limit)).Letters;
+        Assert.Equal(["in the usual topic", "of the others"], both.Select(letter => letter.Reason).Order(StringComparer.Ordinal));
+        Assert.Equal(2, (await unaided.DropDeadLettersAsync(both.Select(letter => letter.Id), Limit)).Handled.Count);
+        Assert.Empty((await unaided.ListDeadLettersAsync(null, Limit)).Letters);
         await Assert.ThrowsAsync<DeadLetterException>(() => Admin.RetryDeadLettersAsync([one.Id], Limit));
         await Assert.ThrowsAsync<PolicyException>(() => new GroupAdmin(Carol, "mill").DropAllDeadLettersAsync(null, Limit));
     }

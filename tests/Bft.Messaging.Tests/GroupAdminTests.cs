@@ -69,6 +69,30 @@ public sealed class GroupAdminTests : GroupTest
     }
 
     [Fact]
+    public async Task Delayed_jobs_beyond_the_limit_neither_hide_a_backlog_nor_count_as_one()
+    {
+        GroupAdmin brief = new(Alice, "mill", new() { ReadBytesMax = 1 });
+        for (int job = 0; job < 5; job++)
+        {
+            await Carol.PublishAsync("jobs", Text("later"), new SendOptions { DeliverAfter = TimeSpan.FromHours(1) }, Limit);
+        }
+
+        await using Consumer member = await Alice.OpenConsumerAsync("jobs", Mill);
+        await PublishAsync(Carol, "jobs", Text("runs") with { Key = "k"u8.ToArray() });
+        Job running = (await member.FetchAsync(1, Limit))[0];
+        await StatusAsync(status => status is { Open: 6, Running: 1, Delayed: 5, WaitingSince: null, IsExact: false }, brief);
+
+        DateTimeOffset before = DateTimeOffset.UtcNow;
+        await PublishAsync(Carol, "jobs", Text("waits") with { Key = "k"u8.ToArray() });
+        GroupTopicStatus behind = await StatusAsync(status => status.Open == 7, brief);
+        Assert.InRange(behind.WaitingSince!.Value, before.AddSeconds(-1.5), DateTimeOffset.UtcNow.AddSeconds(1));
+
+        await running.AckAsync(Limit);
+        await (await member.FetchAsync(1, Limit))[0].AckAsync(Limit);
+        await StatusAsync(status => status is { Open: 5, Delayed: 5, WaitingSince: null }, brief);
+    }
+
+    [Fact]
     public async Task The_lag_of_a_consumer_without_a_group_is_its_open_jobs()
     {
         await PublishAsync("jobs", "open", "done", "done");

@@ -69,7 +69,7 @@ internal sealed class Checkup
         catch (Exception error) when (error is BftException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             string cause = error is BftException ? error.Message : "It has taken five minutes.";
-            checkup._findings.Add(new Finding("unchecked", "", $"The check is incomplete. {cause}", "Run `bft doctor` again."));
+            checkup._findings.Add(Finding.Unchecked("", $"The check is incomplete. {cause}"));
         }
 
         return checkup;
@@ -167,12 +167,13 @@ internal sealed class Checkup
         HashSet<Topic?> filling = [.. Shares.Where(use => use.IsHalfUsed).Select(use => use.Topic)];
         foreach (Topic topic in _topics.Select(one => one.Topic).Where(topic => !TopicListing.IsOwn(topic)))
         {
+            bool isFilling = filling.Contains(topic);
             foreach (ConsumerHold hold in await _client.GetHoldsAsync(topic, cancellationToken))
             {
                 _holds.Add((topic, hold));
-                if (filling.Contains(topic) || !judged.Contains((hold.Consumer, topic)))
+                if (isFilling || !judged.Contains((hold.Consumer, topic)))
                 {
-                    _findings.AddRange(new ConsumerChecks(Cluster, _limits, Now).Of(topic, hold, filling.Contains(topic)));
+                    _findings.AddRange(new ConsumerChecks(Cluster, _limits, Now).Of(topic, hold, isFilling));
                 }
             }
         }

@@ -16,9 +16,9 @@ internal sealed class CheckupGauges : IDisposable
         AddOfGroups("bft_group_open_jobs", "The jobs that a group has not finished.", (topic, _) => topic.Open);
         AddOfGroups("bft_group_running_jobs", "The open jobs that its workers hold.", (topic, _) => topic.Running);
         AddOfGroups("bft_group_delayed_jobs", "The open jobs that wait for their time.", (topic, _) => topic.Delayed);
-        AddOfGroups("bft_group_oldest_job_seconds", "How long its oldest job that is due has waited.", (topic, now) =>
-            topic is { WaitingSince: null, IsExact: false } && topic.Open > topic.Delayed + topic.Running ? null : AgeOf(topic.WaitingSince, now));
-        AddOfGroups("bft_group_dead_letters", "Its dead letters that nobody has retried or removed.", (topic, _) => topic.DeadLetters);
+        AddOfGroups("bft_group_oldest_job_seconds", "How long its oldest job that is due has waited.", (topic, now) => AgeOf(topic.WaitingSince, now));
+        Add("bft_group_dead_letters", "Its dead letters that nobody has retried or removed.", last =>
+            OfGroups(last, (topic, _) => topic.DeadLetters).Concat(WithheldLettersOf(last)));
         Add("bft_consumer_held_messages", "The messages that a topic keeps until a consumer is done.", last =>
             last.Checkup.Holds.Select(one => One(one.Hold.Messages, ("topic", one.Topic.Name), ("consumer", one.Hold.Consumer))));
         Add("bft_consumer_held_seconds", "The age of the oldest of those messages.", last =>
@@ -40,16 +40,25 @@ internal sealed class CheckupGauges : IDisposable
     private static Measurement<double> One(double value, params (string Name, string Value)[] labels) =>
         new(value, labels.Select(label => KeyValuePair.Create(label.Name, (object?)label.Value)));
 
-    private void Add(string name, string description, Func<Result, IEnumerable<Measurement<double>>> read) =>
-        Meter.CreateObservableGauge(name, () => _last is { } last ? read(last) : [], description: description);
-
     /// <summary>A figure that is unknown is left out, so that it does not pass for zero.</summary>
-    private void AddOfGroups(string name, string description, Func<GroupTopicStatus, DateTimeOffset, double?> read) => Add(name, description, last =>
+    private static IEnumerable<Measurement<double>> OfGroups(Result last, Func<GroupTopicStatus, DateTimeOffset, double?> read) =>
         from reading in last.Checkup.Groups
         from topic in reading.Status?.Topics ?? []
         let value = topic.IsProgressLost ? null : read(topic, last.Time)
         where value is not null
-        select One(value.Value, ("group", reading.Name), ("topic", topic.Topic.Name)));
+        select One(value.Value, ("group", reading.Name), ("topic", topic.Topic.Name));
+
+    /// <summary>Only a letter itself names the topic of its job.</summary>
+    private static IEnumerable<Measurement<double>> WithheldLettersOf(Result last) =>
+        from reading in last.Checkup.Groups
+        where reading.Status?.WithheldLetters > 0
+        select One(reading.Status!.WithheldLetters, ("group", reading.Name), ("topic", ""));
+
+    private void Add(string name, string description, Func<Result, IEnumerable<Measurement<double>>> read) =>
+        Meter.CreateObservableGauge(name, () => _last is { } last ? read(last) : [], description: description);
+
+    private void AddOfGroups(string name, string description, Func<GroupTopicStatus, DateTimeOffset, double?> read) =>
+        Add(name, description, last => OfGroups(last, read));
 
     private sealed record Result(Checkup Checkup, DateTimeOffset Time);
 }

@@ -29,9 +29,27 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
         }
     }
 
-    public IEnumerable<Finding> Of(GroupReading group) => group.Status is { } status
-        ? [.. status.Topics.SelectMany(topic => Of(group.Name, topic)), .. Exposed(status), .. Unlisted(group)]
-        : [new Finding("unchecked", group.Name, $"The group '{group.Name}' could not be checked: {group.Problem}", "Run `bft doctor` again.")];
+    public IEnumerable<Finding> Of(GroupReading group)
+    {
+        if (group.Status is not { } status)
+        {
+            return [Finding.Unchecked(group.Name, $"The group '{group.Name}' could not be checked: {group.Problem}")];
+        }
+
+        List<Finding> findings = [.. status.Topics.SelectMany(topic => Of(group.Name, topic)), .. Exposed(status)];
+        if (status.WithheldLetters > 0)
+        {
+            findings.Add(GivenUp(group.Name, $"at least {Amounts.Number(status.WithheldLetters)} of the jobs that this identity may not read"));
+        }
+
+        // A group whose records are all gone no longer names its topics.
+        if (status is { MayLackTopics: true, Topics: [] })
+        {
+            findings.Add(ProgressLost(group.Name, topic: null));
+        }
+
+        return findings;
+    }
 
     /// <param name="topic">The topic.</param>
     /// <param name="hold">What it keeps for one consumer.</param>
@@ -48,12 +66,16 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
         }
     }
 
-    /// <summary>A group whose records are all gone no longer names its topics.</summary>
-    private static IEnumerable<Finding> Unlisted(GroupReading group) => group.Status is not { MayLackTopics: true, Topics: [] } ? [] :
-    [
-        new Finding("progress-lost", group.Name, $"Retention has deleted the progress of the group '{group.Name}', so its workers stop.",
-            $"Decide where it continues in each topic, with `bft group reset {Screen.Quoted(group.Name)} --topic TOPIC --from earliest` or `--from latest`."),
-    ];
+    private static Finding ProgressLost(string group, Topic? topic)
+    {
+        string where = topic is null ? "each of its topics" : $"'{topic}'";
+        string reset = $"bft group reset {Screen.Quoted(group)} --topic {Screen.Quoted(topic?.Name ?? "TOPIC")}";
+        return new Finding("progress-lost", group, $"Retention has deleted the progress of the group '{group}' in {where}, so its workers stop.",
+            $"Decide where it continues, with `{reset} --from earliest` or `--from latest`.");
+    }
+
+    private static Finding GivenUp(string group, string jobs) => new("dead-letters", group, $"The group '{group}' has given up {jobs}.",
+        $"Read them with `bft dead list {Screen.Quoted(group)}`, and then use `bft dead retry` or `bft dead remove`. Use a key that may read the jobs.");
 
     private IEnumerable<Finding> Exposed(GroupStatus status) =>
         from letters in status.LetterTopics
@@ -67,9 +89,7 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
         string word = Screen.Quoted(group);
         if (topic.IsProgressLost)
         {
-            yield return new Finding("progress-lost", group,
-                $"Retention has deleted the progress of the group '{group}' in '{topic.Topic}', so its workers stop.",
-                $"Decide where it continues, with `bft group reset {word} --topic {Screen.Quoted(topic.Topic.Name)} --from earliest` or `--from latest`.");
+            yield return ProgressLost(group, topic.Topic);
         }
 
         // One failure is ordinary, and so is the repeat after a crash.
@@ -92,9 +112,7 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
 
         if (topic.DeadLetters is > 0 and long letters)
         {
-            yield return new Finding("dead-letters", group,
-                $"The group '{group}' has given up {Amounts.Number(letters, !topic.IsExact)} of the jobs of '{topic.Topic}'.",
-                $"Read them with `bft dead list {word}`, and then use `bft dead retry` or `bft dead remove`. Use a key that may read the jobs.");
+            yield return GivenUp(group, $"{Amounts.Number(letters, !topic.IsExact)} of the jobs of '{topic.Topic}'");
         }
 
         if (cluster.RulesOf(topic.Topic) is var rules && rules.IsAtRisk(BuiltInTopics.Progress + group))

@@ -7,7 +7,11 @@ namespace Bft.Cli.Doctor;
 /// <param name="Subject">The witness, topic, group or gateway that it is about. It is empty for the whole cluster.</param>
 /// <param name="Problem">Sentences that say what is wrong.</param>
 /// <param name="Advice">Sentences that say what to do.</param>
-internal sealed record Finding(string Kind, string Subject, string Problem, string Advice) : JsonEvent("finding");
+internal sealed record Finding(string Kind, string Subject, string Problem, string Advice) : JsonEvent("finding")
+{
+    public static Finding Unchecked(string subject, string problem) => new(
+        "unchecked", subject, problem, "Run `bft doctor` again. If the finding stays, compare this cluster.yaml with those of the witnesses.");
+}
 
 /// <summary>The last line of `bft doctor`.</summary>
 internal sealed record CheckupEvent(int Findings, int Witnesses, int Topics, int Groups, int Gateways) : JsonEvent("checkup");

@@ -71,7 +71,7 @@ internal static class DeadCommand
         DeadLetterView.ShowList(session, group.Admin.Group, list.Letters);
         if (list.Foreign > 0)
         {
-            session.Note($"Messages in topic '{group.Admin.DeadLetterTopic}' that are no dead letters of this group are left out ({list.Foreign:N0}).");
+            session.Note($"Messages that are no dead letters of this group are left out ({list.Foreign:N0}).");
         }
 
         foreach (string warning in DeadLetterView.WarningsOf(list))

@@ -91,6 +91,11 @@ internal static class GroupShowCommand
             session.Note("Not all open jobs and dead letters were read, so more may be delayed or dead. --exact reads all that this identity may.");
         }
 
+        if (status.WithheldLetters > 0)
+        {
+            session.Note($"The group has at least {Counted.DeadLetters(status.WithheldLetters)} whose jobs this identity may not read.");
+        }
+
         if (status.UnlistedTopics > 0)
         {
             session.Note($"Topics of the group that have no messages, or that this identity may not read, are left out ({status.UnlistedTopics:N0}).");

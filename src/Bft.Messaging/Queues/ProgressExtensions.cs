@@ -158,7 +158,8 @@ public static class ProgressExtensions
         }
 
         await Version1Migration.RunAsync(bus.Client, jobs, log, cancellationToken).ConfigureAwait(false);
-        return (await OpenJobCount.CountAsync(bus, jobs, group, log.ProgressOf(subject), OpenJobCount.DefaultReadBytesMax, cancellationToken)
-            .ConfigureAwait(false)).Streams;
+        OpenJobCount backlog = await OpenJobCount.CountAsync(
+            bus, jobs, new GroupState(group), log.ProgressOf(subject), OpenJobCount.DefaultReadBytesMax, cancellationToken).ConfigureAwait(false);
+        return backlog.Streams;
     }
 }

@@ -14,6 +14,7 @@ namespace Bft.Cli.Tests.Monitoring;
 public sealed class DoctorTests : IDisposable
 {
     private readonly TestCluster _cluster = new();
+    private string _identity = "client";
 
     public void Dispose() => _cluster.Dispose();
 
@@ -61,6 +62,56 @@ public sealed class DoctorTests : IDisposable
             await _cluster.OkAsync(command);
         }
 
+        await ExpectAsync(ExitCode.Ok);
+    }
+
+    [Fact]
+    public async Task An_admin_that_may_not_read_the_jobs_tells_delayed_ones_from_late_ones_and_counts_each_letter_once()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await _cluster.OkAsync("group", "add", "mill", "--members", "client");
+        foreach (string topic in (string[])["jobs", "notes"])
+        {
+            await _cluster.OkAsync("topic", "add", topic, "--publish", "client", "--read", "client");
+            await _cluster.OkAsync("publish", topic, "next month", "--delay", "30d");
+            await _cluster.OkAsync("publish", topic, "now");
+            await _cluster.RunAsync("consume", topic, "-g", "mill", "-n", "1", "--max-deliver", "1", "--exec", topic == "jobs" ? "false" : "true");
+        }
+
+        _identity = "admin";
+        await Task.Delay(1500);
+        JsonElement dead = (await ExpectAsync(ExitCode.Findings, "dead-letters"))[0];
+        Assert.Contains("at least 1 of the jobs", dead.GetProperty("problem").GetString(), StringComparison.Ordinal);
+        await _cluster.OkAsync("dead", "remove", "mill", "--all");
+        await ExpectAsync(ExitCode.Ok);
+
+        // The worker has seen this job, and is gone when it becomes due.
+        await _cluster.OkAsync("publish", "jobs", "soon", "--delay", "8s");
+        await _cluster.OkAsync("publish", "jobs", "now");
+        await _cluster.OkAsync("consume", "jobs", "-g", "mill", "-n", "1");
+        await ExpectAsync(ExitCode.Findings, "lag");
+        await _cluster.OkAsync("consume", "jobs", "-g", "mill", "-n", "1");
+        await ExpectAsync(ExitCode.Ok);
+    }
+
+    [Fact]
+    public async Task A_group_that_cannot_be_read_is_named_as_unchecked_until_the_files_agree()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await _cluster.OkAsync("client", "add", "eve");
+        await _cluster.OkAsync("topic", "add", "jobs", "--publish", "*", "--read", "*");
+        await _cluster.OkAsync("topic", "add", "failed", "--publish", "client", "--read", "eve");
+        await _cluster.OkAsync("publish", "jobs", "one");
+        await _cluster.OkAsync("consume", "jobs", "-g", "mill", "-n", "1", "--dead-letters", "failed");
+
+        // Only the doctor reads the changed file, so the witnesses refuse what it believes that it may read.
+        string sound = await File.ReadAllTextAsync(_cluster.Yaml);
+        string wider = sound.Replace("\ntopics:\n", "\ntopics:\n  failed: {publish: [client], read: [client]}\n", StringComparison.Ordinal);
+        await File.WriteAllTextAsync(_cluster.Yaml, wider);
+        JsonElement finding = (await ExpectAsync(ExitCode.Findings, "wider-rights", "unchecked"))[1];
+        Assert.Equal("mill", finding.GetProperty("subject").GetString()!.Split('@')[0]);
+
+        await File.WriteAllTextAsync(_cluster.Yaml, sound);
         await ExpectAsync(ExitCode.Ok);
     }
 
@@ -241,7 +292,7 @@ public sealed class DoctorTests : IDisposable
     {
         for (int look = 1; ; look++)
         {
-            BftResult result = await _cluster.RunAsync("doctor", "--json", "--lag", "1s", "--hold", "1s");
+            BftResult result = await _cluster.RunAsync("doctor", "-i", _identity, "--json", "--lag", "1s", "--hold", "1s");
             JsonElement[] findings = [.. result.Events.Where(line => line.GetProperty("event").GetString() == "finding")];
             if (result.ExitCode == (int)code && findings.Select(finding => finding.GetProperty("kind").GetString()).SequenceEqual(kinds))
             {

@@ -243,5 +243,6 @@ public sealed class DirectoryPurgeTests : DirectoryTest
 
     private async Task SnapshotAsync(MessageBus bus, Predicate<ProgressRecord> isWanted) =>
         await bus.ReadAsync(Progress, null, Limit)
+        .Where(message => Watermark.TryParse(message.Payload) is null)
         .FirstAsync(message => RecordOf(message.Payload) is { Snapshot: not null } record && isWanted(record), Limit);
 }

@@ -142,4 +142,19 @@ public sealed class RecordCodecTests
         Assert.Equal(expected.Sections[0].Finished, Assert.Single(actual.Sections).Finished);
         Assert.Equal(expected.Sections[0].Marks, actual.Sections[0].Marks);
     }
+
+    [Fact]
+    public void A_watermark_has_the_documented_bytes_and_leaves_out_streams_that_do_not_fit()
+    {
+        Watermark watermark = new(1, 2, 3, new Dictionary<StreamKey, ulong> { [new(4, 5)] = 6, [new(7, 8)] = 9 });
+
+        byte[] bytes = watermark.Encode(bytesMax: 64);
+
+        Assert.Equal(
+            "04" + "0100000000000000" + "0200000000000000" + "0300000000000000" + "040000000000000005000000" + "0600000000000000",
+            Convert.ToHexStringLower(bytes));
+        Assert.Equal(bytes, Watermark.TryParse(bytes)!.Encode(int.MaxValue));
+        Assert.Null(Watermark.TryParse(bytes.AsMemory(..^1)));
+        Assert.Null(Watermark.TryParse((watermark with { FirstDueMs = long.MaxValue }).Encode(64)));
+    }
 }

@@ -44,6 +44,9 @@ public sealed record DeadLetter
 
     /// <summary>Up to 256 bytes from the start of the job's payload. It is empty for an encrypted or large job.</summary>
     public ReadOnlyMemory<byte> Preview { get; internal init; }
+
+    /// <summary>The topic of dead letters that holds it.</summary>
+    internal Topic StoredIn { get; init; }
 }
 
 /// <summary>The dead letters of a group.</summary>
@@ -56,7 +59,7 @@ public sealed record DeadLetterList
     /// <summary>The letters, with one for each job. Those of one writer are in their order.</summary>
     public IReadOnlyList<DeadLetter> Letters { get; internal init; } = [];
 
-    /// <summary>How many messages of the topic were left out, because they are no dead letters of this group.</summary>
+    /// <summary>How many messages beside them were left out, because they are no dead letters of this group.</summary>
     public long Foreign { get; internal init; }
 
     /// <summary>False if there are more than 100,000 letters. The others appear when these are retried or dropped.</summary>

@@ -8,7 +8,7 @@ namespace Bft.Messaging;
 /// A dead letter's position serves as a job's id in the progress of the job's topic. A finished one is handled, and a marked
 /// one is retried.
 /// </remarks>
-internal sealed class DeadLetterChanges(MessageBus bus, GroupHistory history, Topic letters)
+internal sealed class DeadLetterChanges(MessageBus bus, GroupHistory history, IReadOnlyList<Topic> letterTopics)
 {
     public Task<DeadLetterResult> DropAsync(IReadOnlyList<DeadJob> jobs, CancellationToken cancellationToken) =>
         RecordAsync(jobs, Drop, cancellationToken);
@@ -76,7 +76,11 @@ internal sealed class DeadLetterChanges(MessageBus bus, GroupHistory history, To
             await history.WriteChangesAsync(changes, cancellationToken).ConfigureAwait(false);
         }
 
-        await LetterReports.SendAsync(bus, history, letters, cancellationToken).ConfigureAwait(false);
+        foreach (Topic letters in letterTopics)
+        {
+            await LetterReports.SendAsync(bus, history, letters, cancellationToken).ConfigureAwait(false);
+        }
+
         return new DeadLetterResult { Handled = [.. jobs.Select(job => job.Letter!)] };
     }
 }

@@ -21,7 +21,8 @@ internal sealed class DeadJob
     public List<JobRange> Retried { get; } = []; // bound: the progress's marks
 }
 
-/// <summary>Reads the topic of a group's dead letters. Other groups may share it, and whoever may publish there may send anything.</summary>
+/// <summary>A group's dead letters, from all topics that it has used for them.</summary>
+/// <remarks>Other groups may share such a topic, and whoever may publish there may send anything.</remarks>
 internal sealed class DeadLetterIndex
 {
     private const int LettersMax = 100_000, CopiesMax = 64;
@@ -31,57 +32,67 @@ internal sealed class DeadLetterIndex
     // A forged letter must not hide a member's, so the two are kept apart.
     private readonly Dictionary<(Topic, MessagePosition, bool IsFromMember), DeadJob> _jobs = []; // bound: LettersMax, and the marks
     private readonly BftClient _client;
-    private readonly string _group;
-    private readonly GroupLog _log;
-    private readonly Dictionary<PublicKey, bool> _isMember = []; // bound: the writers of both topics
+    private readonly GroupHistory _history;
+    private readonly Dictionary<(Topic Letters, PublicKey Writer), bool> _isMember = []; // bound: the streams of the letters' topics
+    private readonly List<Topic> _topics = []; // bound: GroupHistory.LetterTopicsMax
     private int _letters;
+    private bool _lacksTopic;
 
-    private DeadLetterIndex(BftClient client, string group, Topic topic, GroupLog log) => (_client, _group, Topic, _log) = (client, group, topic, log);
+    private DeadLetterIndex(BftClient client, GroupHistory history)
+    {
+        _client = client;
+        _history = history;
+    }
 
-    public Topic Topic { get; }
+    /// <summary>The topics of dead letters that were read.</summary>
+    public IReadOnlyList<Topic> Topics => _topics;
 
     public long Foreign { get; private set; }
 
-    public bool IsComplete { get; set; } = true;
+    /// <summary>False if a limit has left letters out.</summary>
+    public bool IsComplete { get; private set; } = true;
 
-    /// <summary>M3: whether the witnesses have withheld letters that are not handled.</summary>
-    public bool HasWithheld => WithheldBatches > 0;
-
-    public int WithheldBatches { get; private set; }
-
-    /// <summary>Whether the group has another topic of dead letters, which this client may not read.</summary>
-    public bool LacksOtherTopic { get; set; }
+    /// <summary>M3: the batches with unhandled letters that the witnesses have withheld, in the topic that no other group shares.</summary>
+    public int OwnWithheldBatches { get; private set; }
 
     /// <summary>The jobs that have a letter, in the order of those letters' streams and positions.</summary>
     public IEnumerable<DeadJob> Jobs =>
         _jobs.Values.Where(job => job.Letter is not null).OrderBy(job => JobId.Of(job.Letter!.Position), JobId.Order);
 
-    /// <summary>Tells whether an id, its start or a position names a letter.</summary>
-    public bool Has(string id)
+    private bool HasWithheld { get; set; }
+
+    private string Group => _history.Group;
+
+    private GroupLog Log => _history.Log;
+
+    /// <summary>Reads those of the topics that this client may read.</summary>
+    public static async Task<DeadLetterIndex> ReadAsync(
+        BftClient client, GroupHistory history, IEnumerable<Topic> topics, long readBytesMax, CancellationToken cancellationToken)
     {
-        string start = MessagePosition.TryParse(id, out MessagePosition position) ? IdOf(position) : id;
-        return _jobs.Values.Any(job => job.Letter?.Id.StartsWith(start, StringComparison.OrdinalIgnoreCase) == true);
+        DeadLetterIndex index = new(client, history);
+        foreach (Topic topic in topics)
+        {
+            if (client.Cluster.MayRead(topic, client.Identity))
+            {
+                await index.ReadAsync(topic, readBytesMax, cancellationToken).ConfigureAwait(false);
+            }
+            else
+            {
+                index._lacksTopic = true;
+            }
+        }
+
+        return index;
     }
 
     public int CountFor(Topic jobs) => _jobs.Values.Count(job => job.Letter?.Topic == jobs);
 
-    /// <exception cref="SubscriptionException">This client may not read the topic.</exception>
-    public static async Task<DeadLetterIndex> ReadAsync(
-        BftClient client, GroupHistory history, Topic topic, long readBytesMax, CancellationToken cancellationToken)
+    /// <summary>M3: tells whether letters may be missing, because this client may not read them.</summary>
+    /// <param name="jobs">The topic of their jobs, or null for any.</param>
+    public bool MayLack(Topic? jobs)
     {
-        (string group, GroupLog log) = (history.Group, history.Log);
-        IReadOnlyList<StreamInfo> kept = await client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
-        DeadLetterIndex index = new(client, group, topic, log);
-        foreach (PublicKey writer in client.HasDirectory() ? history.Writers : [])
-        {
-            index._isMember[writer] = true;
-        }
-
-        UnfinishedReader reader = new(client, topic, kept, HandledIn(log, topic, kept));
-        await reader.ReadAsync(readBytesMax, index.Add, cancellationToken).ConfigureAwait(false);
-        index.IsComplete &= reader.IsAtEnd;
-        index.WithheldBatches = reader.WithheldBatches;
-        return index;
+        bool getsAll = jobs is { } topic && _client.Cluster.MayRead(topic, _client.Identity) && _client.LastPurgeOf(topic) is null;
+        return _lacksTopic || (HasWithheld && !getsAll);
     }
 
     /// <summary>Returns the letters that were dropped, or retried to the end.</summary>
@@ -119,9 +130,9 @@ internal sealed class DeadLetterIndex
             return found.Length == 1 ? found[0] : throw new DeadLetterException(
                 found.Length > 1 ? $"Several dead letters have an id that starts with '{id}'. Give more of it, or the letter's position."
                 : id.Length < IdLengthMin ? $"'{PlainText.Escape(id)}' is too short. Give at least the first four digits of a dead letter's id."
-                : $"The group '{PlainText.Escape(_group)}' has no dead letter '{PlainText.Escape(id)}' in the topic '{PlainText.Escape(Topic.Name)}'. "
+                : PlainText.Escape($"The group '{Group}' has no dead letter '{id}' in the topic '{string.Join("' or '", _topics)}'. ")
                     + "It may have been retried or dropped already"
-                    + (HasWithheld ? ", or this client may not read the topic of its job." : "."));
+                    + (MayLack(null) ? ", or this client may not read the topic of its job." : "."));
         }
     }
 
@@ -144,16 +155,30 @@ internal sealed class DeadLetterIndex
         return null;
     }
 
-    private void Add(Delivery message)
+    private async Task ReadAsync(Topic topic, long readBytesMax, CancellationToken cancellationToken)
     {
-        if (TryParse(message) is not { } letter)
+        IReadOnlyList<StreamInfo> kept = await _client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
+        UnfinishedReader reader = new(_client, topic, kept, HandledIn(Log, topic, kept));
+        await reader.ReadAsync(readBytesMax, message => Add(topic, message), cancellationToken).ConfigureAwait(false);
+        _topics.Add(topic);
+        IsComplete &= reader.IsAtEnd;
+        HasWithheld |= reader.WithheldBatches > 0;
+        if (topic == _history.UsualLetters)
+        {
+            OwnWithheldBatches = reader.WithheldBatches;
+        }
+    }
+
+    private void Add(Topic letters, Delivery message)
+    {
+        if (TryParse(letters, message) is not { } letter)
         {
             Foreign++;
             return;
         }
 
         string subject = GroupTopic.SubjectOf(letter.Topic);
-        bool isRetried = _log.Knows(subject) && _log.ProgressOf(subject).MarkOf(JobId.Of(letter.Position)) is not null;
+        bool isRetried = Log.Knows(subject) && Log.ProgressOf(subject).MarkOf(JobId.Of(letter.Position)) is not null;
         (Topic, MessagePosition, bool) key = (letter.Topic, letter.JobPosition, letter.IsFromMember);
         DeadJob job = _jobs.GetValueOrDefault(key) ?? new DeadJob();
         if (!isRetried && (job.Letter is null ? _letters == LettersMax : job.Open.Count == CopiesMax))
@@ -174,26 +199,33 @@ internal sealed class DeadLetterIndex
     }
 
     /// <summary>A key may have been retired or removed since. In a topic that admits only members, it was one.</summary>
-    private bool WasMember(PublicKey writer)
+    private bool WasMember(Topic letters, PublicKey writer)
     {
-        (ClusterFile cluster, Topic progress) = (_client.Cluster, GroupHistory.TopicOf(_group));
+        if (_client.HasDirectory() && _history.Writers.Contains(writer))
+        {
+            return true;
+        }
+
+        ClusterFile cluster = _client.Cluster;
+        Topic progress = GroupHistory.TopicOf(Group);
         ClientEntry? present = cluster.NameOf(writer) is { } name ? cluster.ClientNamed(name, writer) : null;
         return cluster.MayPublish(progress, present?.Key ?? writer)
-            || (Topic.Name == $"dead/{_group}" && cluster.Directory.Groups.Any(group => group.Name == _group)
-                && cluster.PolicyFor(Topic)?.Publishers.All(key => cluster.MayPublish(progress, key)) == true);
+            || (letters == _history.UsualLetters && cluster.Directory.Groups.Any(group => group.Name == Group)
+                && cluster.PolicyFor(letters)?.Publishers.All(key => cluster.MayPublish(progress, key)) == true);
     }
 
-    private DeadLetter? TryParse(in Delivery delivery)
+    private DeadLetter? TryParse(Topic letters, in Delivery delivery)
     {
         Message message = delivery.Message;
-        if (!_isMember.TryGetValue(delivery.Publisher, out bool isFromMember))
+        if (!_isMember.TryGetValue((letters, delivery.Publisher), out bool isFromMember))
         {
-            isFromMember = _isMember[delivery.Publisher] = WasMember(delivery.Publisher);
+            isFromMember = WasMember(letters, delivery.Publisher);
+            _isMember[(letters, delivery.Publisher)] = isFromMember;
         }
 
         if (delivery.Error != DecodeError.None
             || TextOf(message, LetterSources.TopicHeader) is not { } name || Topic.WhyIllegal(name) is not null
-            || !IsOurs(new Topic(name), TextOf(message, "dead-group"), isFromMember)
+            || name == letters.Name || !IsOurs(new Topic(name), TextOf(message, "dead-group"), isFromMember)
             || JobOf(message) is not { } position
             || !PublicKey.TryParse(TextOf(message, "dead-sender"), out PublicKey sender)
             || !int.TryParse(TextOf(message, "dead-deliveries"), NumberStyles.None, CultureInfo.InvariantCulture, out int deliveries))
@@ -205,6 +237,7 @@ internal sealed class DeadLetterIndex
         {
             Id = IdOf(delivery.MessagePosition),
             Position = delivery.MessagePosition,
+            StoredIn = letters,
             Writer = delivery.Publisher,
             IsFromMember = isFromMember,
             Topic = new Topic(name),
@@ -219,6 +252,6 @@ internal sealed class DeadLetterIndex
 
     /// <summary>A letter of version 0.2.0 names no group. It counts for each group that works, or may have worked, on its topic.</summary>
     private bool IsOurs(Topic jobs, string? group, bool isFromMember) =>
-        jobs != Topic && string.Equals(group ?? _group, _group, StringComparison.Ordinal)
-        && GroupTopic.SubjectOf(jobs) is var subject && (_log.Knows(subject) || (isFromMember && !_log.IsWhole(subject)));
+        string.Equals(group ?? Group, Group, StringComparison.Ordinal)
+        && GroupTopic.SubjectOf(jobs) is var subject && (Log.Knows(subject) || (isFromMember && !Log.IsWhole(subject)));
 }

@@ -13,7 +13,6 @@ public sealed class GroupAdmin
     private readonly MessageBus _bus;
     private readonly GroupAdminOptions _options;
     private readonly string _group;
-    private volatile string? _recordedLetters;
 
     /// <exception cref="ArgumentException">The group's name or an option is invalid.</exception>
     public GroupAdmin(MessageBus bus, string group, GroupAdminOptions? options = null)
@@ -29,8 +28,8 @@ public sealed class GroupAdmin
     /// <summary>The group's name. It is the full one, such as mill@acme, once the client has read the directory.</summary>
     public string Group => Client.Cluster.GroupNamed(_group, Client.Identity);
 
-    /// <summary>The topic of its dead letters. Unless the options name one, it is the one that the last call has found.</summary>
-    public Topic DeadLetterTopic => new(_options.DeadLetterTopic ?? _recordedLetters ?? $"dead/{Group}");
+    /// <summary>The topic of dead letters that the options name, or else the usual one.</summary>
+    public Topic DeadLetterTopic => new(_options.DeadLetterTopic ?? $"dead/{Group}");
 
     private BftClient Client => _bus.Client;
 
@@ -44,30 +43,29 @@ public sealed class GroupAdmin
         await history.Members.AskTimesAsync(Client, GroupHistory.TopicOf(Group), cancellationToken).ConfigureAwait(false);
         List<Topic> topics = topic is null ? await TopicsOfAsync(history.Log, cancellationToken).ConfigureAwait(false) : [new Topic(topic)];
         int unlisted = topic is null ? history.Log.Subjects.Count() - topics.Count : 0;
-        Topic[] letterTopics = LetterTopicsOf(history);
-        List<DeadLetterIndex> dead = [];
-        foreach (Topic letters in letterTopics.Where(one => Client.Cluster.MayRead(one, Client.Identity)))
-        {
-            dead.Add(await DeadLetterIndex.ReadAsync(Client, history, letters, _options.ReadBytesMax, cancellationToken).ConfigureAwait(false));
-        }
-
+        DeadLetterIndex dead = await DeadLetterIndex.ReadAsync(
+            Client, history, LetterTopicsOf(history), _options.ReadBytesMax, cancellationToken).ConfigureAwait(false);
         List<GroupTopicStatus> statuses = [];
         foreach (Topic jobs in topics)
         {
-            // M3: who may not read the jobs can count only the batches with their letters, and only in a topic that no other group shares.
-            List<DeadLetterIndex> withheld = Client.Cluster.MayRead(jobs, Client.Identity) ? [] : dead.FindAll(index => index.HasWithheld);
-            int count = dead.Sum(index => index.CountFor(jobs))
-                + withheld.Where(index => index.Topic == history.UsualLetters).Sum(index => index.WithheldBatches);
-            bool hasSeenAll = dead.Count == letterTopics.Length && withheld is [];
+            int count = dead.CountFor(jobs);
+            bool mayLack = dead.MayLack(jobs);
             GroupTopicStatus status = await StatusOfAsync(history, jobs, cancellationToken).ConfigureAwait(false);
             statuses.Add(status with
             {
-                DeadLetters = count > 0 || hasSeenAll ? count : null,
-                IsExact = status.IsExact && (count == 0 || hasSeenAll) && dead.TrueForAll(index => index.IsComplete),
+                DeadLetters = count == 0 && mayLack ? null : count,
+                IsExact = status.IsExact && dead.IsComplete && (count == 0 || !mayLack),
             });
         }
 
-        return new GroupStatus { Topics = statuses, UnlistedTopics = unlisted, MayLackTopics = !history.IsWhole, LetterTopics = history.LetterTopics };
+        return new GroupStatus
+        {
+            Topics = statuses,
+            UnlistedTopics = unlisted,
+            MayLackTopics = !history.IsWhole,
+            LetterTopics = history.LetterTopics,
+            WithheldLetters = topics.Exists(jobs => !Client.Cluster.MayRead(jobs, Client.Identity)) ? dead.OwnWithheldBatches : 0,
+        };
     }
 
     /// <summary>Finds out what it would do to continue at the oldest job that is kept, or after the newest. It changes nothing.</summary>
@@ -86,7 +84,7 @@ public sealed class GroupAdmin
     /// <exception cref="SubscriptionException">This client may not read the dead letters.</exception>
     public async Task<DeadLetterList> ListDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
     {
-        (_, DeadLetterIndex index) = await ReadLettersAsync(HasLettersOf(topic), cancellationToken).ConfigureAwait(false);
+        (_, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
         return new DeadLetterList
         {
             Letters = [.. AllOf(index, topic).Select(job => job.Letter!)],
@@ -103,7 +101,7 @@ public sealed class GroupAdmin
     public async Task<DeadLetterDetails> GetDeadLetterAsync(string id, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(id);
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(one => one.Has(id), cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
         DeadLetter letter = index.Find([id])[0].Letter!;
         ReceivedMessage? job = null;
         Action<Delivery> decode = found => job = MessageDecoder.DecodeWhole(_bus, found);
@@ -111,7 +109,7 @@ public sealed class GroupAdmin
             (await OriginalJobs.FindAsync(_bus, history.Group, [letter], decode, cancellationToken).ConfigureAwait(false))[letter.Position];
         if (job is null && !letter.Preview.IsEmpty)
         {
-            TopicStreams streams = new(Client, index.Topic);
+            TopicStreams streams = new(Client, letter.StoredIn);
             await streams.RefreshAsync(cancellationToken).ConfigureAwait(false);
             await new MessageFetcher(streams).FetchAsync([letter.Position], decode, cancellationToken).ConfigureAwait(false);
         }
@@ -128,7 +126,7 @@ public sealed class GroupAdmin
     public async Task<DeadLetterResult> RetryDeadLettersAsync(IEnumerable<string> ids, CancellationToken cancellationToken = default)
     {
         string[] named = [.. ids ?? throw new ArgumentNullException(nameof(ids))];
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(one => named.Any(one.Has), cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
         return await ChangesTo(history, index).RetryAsync(index.Find(named), isNamed: true, cancellationToken).ConfigureAwait(false);
     }
 
@@ -138,7 +136,7 @@ public sealed class GroupAdmin
     /// <exception cref="MessagingStateException">The group's progress is lost.</exception>
     public async Task<DeadLetterResult> RetryAllDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
     {
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(HasLettersOf(topic), cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
         DeadLetterResult result = await ChangesTo(history, index).RetryAsync(AllOf(index, topic), isNamed: false, cancellationToken)
             .ConfigureAwait(false);
         return result with { HasMore = !index.IsComplete, HasWithheld = MayLack(index, topic) };
@@ -152,7 +150,7 @@ public sealed class GroupAdmin
     public async Task<DeadLetterResult> DropDeadLettersAsync(IEnumerable<string> ids, CancellationToken cancellationToken = default)
     {
         string[] named = [.. ids ?? throw new ArgumentNullException(nameof(ids))];
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(one => named.Any(one.Has), cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
         return await ChangesTo(history, index).DropAsync(index.Find(named), cancellationToken).ConfigureAwait(false);
     }
 
@@ -160,7 +158,7 @@ public sealed class GroupAdmin
     /// <inheritdoc cref="RetryAllDeadLettersAsync"/>
     public async Task<DeadLetterResult> DropAllDeadLettersAsync(string? topic = null, CancellationToken cancellationToken = default)
     {
-        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(HasLettersOf(topic), cancellationToken).ConfigureAwait(false);
+        (GroupHistory history, DeadLetterIndex index) = await ReadLettersAsync(cancellationToken).ConfigureAwait(false);
         DeadLetterResult result = await ChangesTo(history, index).DropAsync(AllOf(index, topic), cancellationToken)
             .ConfigureAwait(false);
         return result with { HasMore = !index.IsComplete, HasWithheld = MayLack(index, topic) };
@@ -169,38 +167,26 @@ public sealed class GroupAdmin
     private static DeadJob[] AllOf(DeadLetterIndex index, string? topic) =>
         [.. index.Jobs.Where(job => topic is null || string.Equals(job.Letter!.Topic.Name, topic, StringComparison.Ordinal))];
 
-    private static Predicate<DeadLetterIndex> HasLettersOf(string? topic) => index => AllOf(index, topic).Length > 0;
+    private static bool MayLack(DeadLetterIndex index, string? topic) =>
+        index.MayLack(topic is not null && Topic.WhyIllegal(topic) is null ? new Topic(topic) : null);
 
-    private bool MayLack(DeadLetterIndex index, string? topic) =>
-        index.LacksOtherTopic || (index.HasWithheld && (topic is null || Topic.WhyIllegal(topic) is not null
-            || !Client.Cluster.MayRead(new Topic(topic), Client.Identity) || Client.LastPurgeOf(new Topic(topic)) is not null));
-
-    /// <summary>Of several topics of dead letters, it takes the newest that has wanted ones. The others then count as more letters.</summary>
-    private async Task<(GroupHistory, DeadLetterIndex)> ReadLettersAsync(Predicate<DeadLetterIndex> hasWanted, CancellationToken cancellationToken)
+    /// <exception cref="SubscriptionException">This client may read none of the topics of dead letters.</exception>
+    private async Task<(GroupHistory, DeadLetterIndex)> ReadLettersAsync(CancellationToken cancellationToken)
     {
         GroupHistory history = await GroupHistory.ReadAsync(_bus, Group, cancellationToken).ConfigureAwait(false);
-        Topic[] all = LetterTopicsOf(history);
-        List<DeadLetterIndex> indexes = [];
-        foreach (Topic letters in all.Where(one => Client.Cluster.MayRead(one, Client.Identity)).DefaultIfEmpty(all[0]))
+        Topic[] topics = LetterTopicsOf(history);
+        if (!topics.Any(topic => Client.Cluster.MayRead(topic, Client.Identity)))
         {
-            indexes.Add(await DeadLetterIndex.ReadAsync(Client, history, letters, long.MaxValue, cancellationToken).ConfigureAwait(false));
+            // This says which right is missing, unless the client has been given it since it last read the directory.
+            await Client.GetStreamsAsync(topics[0], null, cancellationToken).ConfigureAwait(false);
         }
 
-        List<DeadLetterIndex> wanted = indexes.FindAll(hasWanted);
-        DeadLetterIndex chosen = wanted.FirstOrDefault(indexes[0]);
-        chosen.IsComplete &= wanted.Count <= 1;
-        chosen.LacksOtherTopic = indexes.Count < all.Length;
-        _recordedLetters = chosen.Topic.Name;
-        return (history, chosen);
+        return (history, await DeadLetterIndex.ReadAsync(Client, history, topics, long.MaxValue, cancellationToken).ConfigureAwait(false));
     }
 
-    private Topic[] LetterTopicsOf(GroupHistory history)
-    {
-        _recordedLetters = history.LetterTopics[0].Name;
-        return _options.DeadLetterTopic is { } named ? [new Topic(named)] : history.LetterTopics;
-    }
+    private Topic[] LetterTopicsOf(GroupHistory history) => _options.DeadLetterTopic is null ? history.LetterTopics : [DeadLetterTopic];
 
-    private DeadLetterChanges ChangesTo(GroupHistory history, DeadLetterIndex index) => new(_bus, history, index.Topic);
+    private DeadLetterChanges ChangesTo(GroupHistory history, DeadLetterIndex index) => new(_bus, history, index.Topics);
 
     /// <summary>Records name a topic only by a hash, so the names come from the witnesses' list.</summary>
     private async Task<List<Topic>> TopicsOfAsync(GroupLog log, CancellationToken cancellationToken)
@@ -227,25 +213,22 @@ public sealed class GroupAdmin
         }
 
         await Version1Migration.RunAsync(Client, jobs, history.Log, cancellationToken).ConfigureAwait(false);
-        OpenJobCount backlog = await OpenJobCount.CountAsync(_bus, jobs, history.Group, progress, _options.ReadBytesMax, cancellationToken)
+        long held = status.Members.Where(member => member.State == GroupMemberState.Working).Sum(member => member.Jobs);
+        GroupState group = history.StateOf(subject) with { IsWorking = held > 0 };
+        OpenJobCount backlog = await OpenJobCount.CountAsync(_bus, jobs, group, progress, _options.ReadBytesMax, cancellationToken)
             .ConfigureAwait(false);
 
         // A mark outlives a job that retention has deleted, until a member notices.
-        long running = Math.Min(backlog.Open, status.Members.Where(member => member.State == GroupMemberState.Working).Sum(member => member.Jobs));
-        DateTimeOffset? oldest = backlog.Streams.Min(stream => stream.Oldest);
-
-        // Jobs also wait after a failure, a retry or their worker's crash. Unread ones may be delayed, and count only without a live member.
-        bool haveOthersWaited = backlog.Open > backlog.Delayed + running
-            && (backlog.IsExact || status.Members.All(member => member.State == GroupMemberState.Silent));
+        long running = Math.Min(backlog.Open, held);
         return status with
         {
             Open = backlog.Open,
             Running = running,
             Delayed = Math.Min(backlog.Delayed, backlog.Open - running),
-            Oldest = oldest,
+            Oldest = backlog.Streams.Min(stream => stream.Oldest),
             IsExact = backlog.IsExact,
             Failing = backlog.Failing,
-            WaitingSince = backlog.WaitingSince ?? (haveOthersWaited ? oldest : null),
+            WaitingSince = backlog.WaitingSince,
         };
     }
 }

@@ -15,6 +15,7 @@ internal sealed class GroupHistory : IRecordSink
 
     private readonly Dictionary<StreamKey, ulong> _floors = []; // bound: the streams of the group's topic
     private readonly Dictionary<Topic, long> _letterTopics = []; // with the last term that has named each; bound: LetterTopicsMax
+    private readonly Dictionary<string, GroupState> _states = new(StringComparer.Ordinal); // by subject; bound: GroupLog.TopicsMax
     private readonly Lock _gate = new();
     private readonly MessageBus _bus;
     private readonly string _group;
@@ -84,6 +85,8 @@ internal sealed class GroupHistory : IRecordSink
 
     public static Topic TopicOf(string group) => new($"group/{group}");
 
+    public GroupState StateOf(string subject) => _states.GetValueOrDefault(subject) ?? new GroupState(_group);
+
     /// <exception cref="MessagingStateException">Retention has deleted progress in the topic.</exception>
     public void ThrowIfLost(Topic jobs)
     {
@@ -129,6 +132,10 @@ internal sealed class GroupHistory : IRecordSink
             _snapshots.OnMessage(message, entry, Math.Min(_bus.Now.ToUnixTimeMilliseconds(), entry.Record?.Member.TimeMs ?? 0));
             Members.OnMessage(source!.Value.Sender, source.Value.Position, message, entry);
             Writers.Add(source.Value.Sender);
+            if (_states.Count < GroupLog.TopicsMax || _states.ContainsKey(message.Subject))
+            {
+                _states[message.Subject] = StateOf(message.Subject).After(message, entry);
+            }
 
             // An operator's record has no term of its own, and repeats the name so that it outlasts the leader's records.
             Topic letters = message.DeadLetterTopic ?? UsualLetters;

@@ -75,7 +75,7 @@ public sealed class GroupReset
         if (to.From != StartFrom.Latest && bus.Client.ParkedTopicOf(topic, GroupHistory.TopicOf(history.Group).Name) is not null)
         {
             // U4: parked jobs lie below the floors, where no times are known. They stay open unless the start is above those.
-            OpenJobCount open = await OpenJobCount.CountAsync(bus, topic, history.Group, now, readBytesMax, cancellationToken).ConfigureAwait(false);
+            OpenJobCount open = await OpenJobCount.CountAsync(bus, topic, new GroupState(history.Group), now, readBytesMax, cancellationToken).ConfigureAwait(false);
             ILookup<StreamKey, JobRange> parked = open.Parked.ToLookup(job => job.Stream);
             IReadOnlyList<StreamInfo> kept = await bus.Client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
             before = [.. kept.SelectMany(stream => FinishedIn(stream, start, parked)).Where(range => range.From < range.To)];
@@ -89,7 +89,7 @@ public sealed class GroupReset
             Marks = now.Marks.Where(job => job.Value.Origin is { } retried && !after.IsFinished(JobId.Of(retried.Job))),
         });
         OpenJobCount[] counts = await Task.WhenAll(((TopicProgress[])[now, after, both])
-            .Select(progress => OpenJobCount.CountAsync(bus, topic, history.Group, progress, readBytesMax, cancellationToken))).ConfigureAwait(false);
+            .Select(progress => OpenJobCount.CountAsync(bus, topic, new GroupState(history.Group), progress, readBytesMax, cancellationToken))).ConfigureAwait(false);
         return new GroupReset(bus, history.Group, topic, before)
         {
             Open = counts[1].Open,

@@ -114,4 +114,7 @@ public sealed record GroupStatus
 
     /// <inheritdoc cref="GroupHistory.LetterTopics"/>
     internal IReadOnlyList<Topic> LetterTopics { get; init; } = [];
+
+    /// <summary>M3: the least number of dead letters that belong to topics which this client may not read.</summary>
+    internal int WithheldLetters { get; init; }
 }

@@ -7,7 +7,8 @@ namespace Bft.Messaging;
 /// <summary>Counts the jobs that are open in a topic.</summary>
 /// <remarks>
 /// Only reading a message tells whether it is delayed, expired or a part of a large one. Beyond a limit, the open
-/// messages are not read, and the witnesses' count stands for them. The same holds for an admin that may not read its topic.
+/// messages are not read, and the witnesses' count and the leader's watermark stand for them. The same holds for an admin
+/// that may not read its topic.
 /// </remarks>
 internal sealed class OpenJobCount
 {
@@ -22,11 +23,20 @@ internal sealed class OpenJobCount
     private readonly BftClient _client;
     private readonly Topic _topic;
     private readonly TopicProgress _progress;
+    private readonly GroupState _group;
     private readonly DateTimeOffset _now;
+    private readonly LongestWait _wait;
+    private long _delayedMarks;
+    private long _delayedBySenders;
 
-    private OpenJobCount(MessageBus bus, Topic topic, TopicProgress progress, IReadOnlyList<StreamInfo> kept)
+    private OpenJobCount(MessageBus bus, Topic topic, GroupState group, TopicProgress progress, IReadOnlyList<StreamInfo> kept)
     {
-        (_client, _topic, _progress, _now) = (bus.Client, topic, progress, bus.Now);
+        _client = bus.Client;
+        _topic = topic;
+        _group = group;
+        _progress = progress;
+        _now = bus.Now;
+        _wait = new LongestWait(_now);
         _streams = kept.ToDictionary(stream => stream.Stream, stream => new Tally(stream));
     }
 
@@ -36,12 +46,12 @@ internal sealed class OpenJobCount
     public long Open => _streams.Values.Sum(stream => stream.Open);
 
     /// <summary>The open jobs that are not due yet.</summary>
-    public long Delayed { get; private set; }
+    public long Delayed => _delayedMarks + _delayedBySenders;
 
     /// <summary>The open jobs that have failed most often. There are at most five.</summary>
     public IReadOnlyList<FailingJob> Failing { get; private set; } = [];
 
-    /// <summary>Since when the oldest job that is due and has not begun has been waiting, or null if none was read.</summary>
+    /// <summary>Since when the oldest job that is due and does not run has been waiting, or null if none waits.</summary>
     public DateTimeOffset? WaitingSince { get; private set; }
 
     /// <summary>The open messages of which only copies are left, in order within each stream.</summary>
@@ -52,24 +62,24 @@ internal sealed class OpenJobCount
 
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     public static async Task<OpenJobCount> CountAsync(
-        MessageBus bus, Topic topic, string? group, TopicProgress progress, long readBytesMax, CancellationToken cancellationToken)
+        MessageBus bus, Topic topic, GroupState group, TopicProgress progress, long readBytesMax, CancellationToken cancellationToken)
     {
         IReadOnlyList<StreamInfo> kept = await ListAsync(bus.Client, new Cursor(topic), cancellationToken).ConfigureAwait(false);
-        OpenJobCount backlog = new(bus, topic, progress, kept);
+        OpenJobCount backlog = new(bus, topic, group, progress, kept);
         UnfinishedReader reader = new(bus.Client, topic, kept, progress);
         backlog.CountMarks();
         backlog.FindFailing();
         bool isBlind = MayOnlyList(bus.Client, topic);
         if (!isBlind)
         {
-            await backlog.CountParkedAsync(group, cancellationToken).ConfigureAwait(false);
+            await backlog.CountParkedAsync(cancellationToken).ConfigureAwait(false);
             await reader.ReadAsync(readBytesMax, backlog.CountMessage, cancellationToken).ConfigureAwait(false);
         }
 
         await backlog.CountUnreadAsync(reader, cancellationToken).ConfigureAwait(false);
         await backlog.FindOldestAsync(cancellationToken).ConfigureAwait(false);
+        backlog.ApplyWatermark(reader);
         await backlog.FindWaitingAsync(cancellationToken).ConfigureAwait(false);
-        backlog.WaitingSince ??= isBlind ? backlog.Streams.Min(stream => stream.Oldest) : null;
         backlog.IsExact = isBlind ? backlog.Open == 0 : reader.IsAtEnd;
         return backlog;
     }
@@ -88,17 +98,34 @@ internal sealed class OpenJobCount
 
     private void CountMarks()
     {
-        Dictionary<StreamKey, ulong> starts = _streams.ToDictionary(one => StreamKey.Of(one.Key), one => one.Value.Kept.Start.Value);
+        Dictionary<StreamKey, Tally> streams = _streams.ToDictionary(one => StreamKey.Of(one.Key), one => one.Value);
         foreach ((JobId id, Mark mark) in _progress.Marks)
         {
-            bool isKept = mark.Origin is { } origin
-                ? _streams.ContainsKey(origin.Job.Stream)
-                : id.At.Sequence >= starts.GetValueOrDefault(id.Stream, ulong.MaxValue);
-            Delayed += isKept && IsDelayed(mark) ? 1 : 0;
-            if (mark.Origin?.Job is { } retried && _streams.TryGetValue(retried.Stream, out Tally? stream))
+            JobId job = mark.Origin is { } origin ? JobId.Of(origin.Job) : id;
+            if (!streams.TryGetValue(job.Stream, out Tally? stream))
             {
-                stream.Add(1, retried.Sequence.Value);
+                continue;
             }
+
+            if (mark.Origin is not null)
+            {
+                stream.Add(1, job.At.Sequence);
+            }
+
+            if (mark.Origin is not null || job.At.Sequence >= stream.Kept.Start.Value)
+            {
+                CountMark(stream.Kept.Stream, job.At.Sequence, mark);
+            }
+        }
+    }
+
+    private void CountMark(StreamId stream, ulong batch, Mark mark)
+    {
+        _delayedMarks += IsDelayed(mark) ? 1 : 0;
+        if (mark.Holder == 0 || !_group.IsWorking)
+        {
+            // A mark without a time of its own has waited at least since the last record.
+            _wait.Add(stream, batch, mark is { Holder: 0, DueMs: > 0 } ? mark.DueMs : _group.RecordedMs);
         }
     }
 
@@ -121,9 +148,9 @@ internal sealed class OpenJobCount
     }
 
     /// <summary>U4: an open job below its stream's floor is not lost if the group has a copy.</summary>
-    private async Task CountParkedAsync(string? group, CancellationToken cancellationToken)
+    private async Task CountParkedAsync(CancellationToken cancellationToken)
     {
-        if (group is null || ParkedMessages.Of(_client, _topic, GroupHistory.TopicOf(group).Name) is not { } parked)
+        if (_group.Name is not { } group || ParkedMessages.Of(_client, _topic, GroupHistory.TopicOf(group).Name) is not { } parked)
         {
             return;
         }
@@ -134,7 +161,11 @@ internal sealed class OpenJobCount
         {
             if (job.Sequence < _streams.GetValueOrDefault(job.Stream)?.Kept.Start)
             {
-                Delayed += IsDelayed(_progress.MarkOf(JobId.Of(job.MessagePosition))) ? 1 : 0;
+                if (_progress.MarkOf(JobId.Of(job.MessagePosition)) is { } mark)
+                {
+                    CountMark(job.Stream, job.Sequence.Value, mark);
+                }
+
                 Parked.Add(JobDecoder.RangeOf(job));
                 CountMessage(job);
             }
@@ -153,43 +184,50 @@ internal sealed class OpenJobCount
         Mark? mark = _progress.MarkOf(id);
         if (envelope.Expires <= _now && !(mark?.Holder > 0))
         {
-            Delayed -= IsDelayed(mark) ? 1 : 0;
+            _delayedMarks -= IsDelayed(mark) ? 1 : 0;
             return;
         }
 
         _streams[message.Stream].Add(1, id.At.Sequence);
-        Delayed += envelope.Due > _now && !IsDelayed(mark) && !(mark?.Holder > 0) ? 1 : 0;
         if (mark is null or { Count: 0, Holder: 0 })
         {
-            NoteWaiting(message, envelope.Due);
+            _delayedBySenders += envelope.Due > _now ? 1 : 0;
+            _wait.Add(message.Stream, id.At.Sequence, envelope.Due?.ToUnixTimeMilliseconds() ?? 0);
         }
     }
 
-    /// <summary>A delayed job waits from its due time on, and any other since it was stored.</summary>
-    private void NoteWaiting(Delivery job, DateTimeOffset? due)
+    /// <summary>An unread job waits since it was stored, unless the leader has said that it is delayed or has begun.</summary>
+    private void ApplyWatermark(UnfinishedReader reader)
     {
-        if (due is null)
+        Watermark? watermark = _group.Watermark?.Generation == _progress.Generation ? _group.Watermark : null;
+        bool coversOpenJob = false;
+        foreach ((StreamId stream, JobRange[] ranges) in reader.Unread.Where(unread => _streams[unread.Stream].Open > 0))
         {
-            Tally stream = _streams[job.Stream];
-            stream.FirstWaiting = Math.Min(stream.FirstWaiting, job.Sequence.Value);
+            Offset start = new(watermark?.Batches.GetValueOrDefault(StreamKey.Of(stream)) ?? 0, 0);
+            coversOpenJob |= ranges[0].From < start;
+            if (Array.FindIndex(ranges, range => start < range.To) is >= 0 and int first)
+            {
+                _wait.Add(stream, Offset.Max(start, ranges[first].From).Sequence);
+            }
         }
-        else if (due <= _now && !(WaitingSince < due))
+
+        // A leader does not withdraw a watermark whose jobs are all finished.
+        if (coversOpenJob && watermark is { FirstDueMs: > 0 })
         {
-            WaitingSince = due;
+            _delayedBySenders = Math.Max(_delayedBySenders, watermark.Delayed);
+            _wait.AddDue(watermark.FirstDueMs);
         }
     }
 
     private async Task FindWaitingAsync(CancellationToken cancellationToken)
     {
-        Tally[] waiting = [.. _streams.Values.Where(stream => stream.FirstWaiting < stream.Kept.End.Value)];
-        IEnumerable<StreamInfo> from = Streams;
-        if (Array.Exists(waiting, stream => stream.FirstWaiting != stream.First))
+        IEnumerable<StreamInfo> streams = Streams;
+        if (_wait.FirstBatches.Any(waiting => waiting.Batch != _streams[waiting.Stream].First))
         {
-            from = (await AskAsync(waiting.Select(stream => (stream.Kept.Stream, stream.FirstWaiting)), cancellationToken).ConfigureAwait(false)).Values;
+            streams = (await AskAsync(_wait.FirstBatches, cancellationToken).ConfigureAwait(false)).Values;
         }
 
-        HashSet<StreamId> ids = [.. waiting.Select(stream => stream.Kept.Stream)];
-        WaitingSince = from.Where(stream => ids.Contains(stream.Stream)).Select(stream => stream.Oldest).Append(WaitingSince).Min();
+        WaitingSince = Open > 0 ? _wait.Since(streams) : null;
     }
 
     /// <summary>The witnesses count the longest ranges. For the others, the stream's average batch must do.</summary>
@@ -270,9 +308,6 @@ internal sealed class OpenJobCount
 
         /// <summary>The first batch with an open job, or the stream's end.</summary>
         public ulong First { get; private set; } = kept.End.Value;
-
-        /// <summary>The first batch with a job that is not delayed and has not begun, or the stream's end.</summary>
-        public ulong FirstWaiting { get; set; } = kept.End.Value;
 
         public bool IsEstimate { get; set; }
 

@@ -16,7 +16,8 @@ internal readonly record struct GroupMessage(
     TermHeader Term = default, Topic? DeadLetterTopic = null);
 
 /// <summary>What a message turned out to be. For a part of an unfinished record, nothing is set.</summary>
-internal readonly record struct LogEntry(ProgressRecord? Record = null, GroupRecord? Version1 = null, bool IsMalformed = false, Roster? Roster = null);
+internal readonly record struct LogEntry(
+    ProgressRecord? Record = null, GroupRecord? Version1 = null, bool IsMalformed = false, Roster? Roster = null, Watermark? Watermark = null);
 
 /// <summary>A group's progress in all its topics, as read from the group's topic, and whether retention has left it whole.</summary>
 /// <remarks>
@@ -184,6 +185,11 @@ internal sealed class GroupLog
         if (Roster.TryParse(message.Payload.Span) is { } roster)
         {
             return new LogEntry(Roster: roster);
+        }
+
+        if (Watermark.TryParse(message.Payload) is { } watermark)
+        {
+            return new LogEntry(Watermark: watermark);
         }
 
         if (RecordCodec.TryParsePart(message.Payload) is not { } part)

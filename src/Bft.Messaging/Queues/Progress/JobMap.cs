@@ -14,6 +14,9 @@ internal sealed class JobMap<T>
     /// <summary>The entries, in the order of their streams and offsets.</summary>
     public IEnumerable<(JobId Id, T Value)> Entries => _order.Select(id => (id, _values[id]));
 
+    /// <summary>The values, in no order.</summary>
+    public IEnumerable<T> Values => _values.Values;
+
     public bool TryGet(JobId id, [MaybeNullWhen(false)] out T value) => _values.TryGetValue(id, out value);
 
     public void Set(JobId id, T value)

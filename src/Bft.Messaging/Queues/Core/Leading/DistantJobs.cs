@@ -13,6 +13,9 @@ internal sealed class DistantJobs
 
     public int Count { get; private set; }
 
+    /// <summary>When the earliest is due. There must be one.</summary>
+    public long FirstDueMs => _heaps.Min(heap => FirstOf(heap).DueMs);
+
     public void Add(JobFacts job)
     {
         if (_heaps.FindLast(static heap => heap.Count < HeapLength) is not { } withRoom)

@@ -45,6 +45,9 @@ internal sealed class JobIntake(
     /// <summary>If it is set, the host finds the topic's end before this reading, and calls <see cref="OnEndReached"/> there.</summary>
     public long? EndWantedAtMs => jobs.Due.EndWantedAtMs;
 
+    /// <summary>The streams that this reading has met.</summary>
+    public IEnumerable<StreamKey> Streams => _read.Keys;
+
     public HeldParts Parts { get; } = new(progress, changes);
 
     public JobSubjects Subjects { get; } = new(settings.Subjects, changes);

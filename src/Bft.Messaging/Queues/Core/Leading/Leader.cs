@@ -38,6 +38,7 @@ internal sealed class Leader : IProgressListener
     private readonly OpenJobs _jobs;
     private readonly Assignments _assignments;
     private readonly JobAssigner _assigner;
+    private readonly WatermarkWriter _watermarks;
     private long _recordedAtMs = long.MinValue / 2;
     private long _rosterAtMs = long.MinValue / 2;
     private long _tickAtMs;
@@ -75,6 +76,7 @@ internal sealed class Leader : IProgressListener
         Workers = new Workers(settings, Term, _progress, _changes, _jobs, _assignments, clock);
         Intake = new JobIntake(settings, _progress, _jobs, _changes, _assignments, Workers);
         _assigner = new JobAssigner(settings, _jobs, Intake, _changes, _assignments, Workers);
+        _watermarks = new WatermarkWriter(settings, _progress, _jobs, Intake, clock);
         _progress.Listener = this;
     }
 
@@ -337,8 +339,10 @@ internal sealed class Leader : IProgressListener
 #if PLANTED
         isSnapshotDue &= !Crypto.Planted.Is("group-never-snapshots");
 #endif
-        return _changes.HasNews || (isSnapshotDue && _isSnapshotUrgent) || (_settings.IsGroup && (isSnapshotDue || HasOwnNews()))
-            ? Record(isSnapshotDue, isLeaving: false)
+        byte[]? watermark = TakeWatermark(isSnapshotDue, isLeaving: false);
+        bool hasNewsForGroup = _settings.IsGroup && (isSnapshotDue || watermark is not null || HasOwnNews());
+        return _changes.HasNews || (isSnapshotDue && _isSnapshotUrgent) || hasNewsForGroup
+            ? Record(isSnapshotDue, isLeaving: false, watermark)
             : null;
     }
 
@@ -388,6 +392,11 @@ internal sealed class Leader : IProgressListener
         {
             Workers.ReadBack = record.Member.Number;
             _mayAnswer = true;
+        }
+
+        if (record.Snapshot is not null && record.Member.Run != _run)
+        {
+            _watermarks.OnSnapshot();
         }
 
         _awaitsOwnSnapshot &= record.Snapshot is null;
@@ -470,16 +479,30 @@ internal sealed class Leader : IProgressListener
 
     private bool IsRosterDue() => Workers.HasNewRoster && _clock.NowMs - _rosterAtMs >= RosterEveryMs;
 
+    private byte[]? TakeWatermark(bool isSnapshot, bool isLeaving)
+    {
+        if (isSnapshot)
+        {
+            _watermarks.OnSnapshot();
+        }
+
+        return _settings.IsGroup && Term.Phase == TermPhase.Leading ? _watermarks.TryTake(isUrgent: isSnapshot || isLeaving) : null;
+    }
+
     private OutgoingRecord? LastRecord()
     {
         Workers.ReleaseUnsent();
         Workers.IsClosed = true;
-        return Written == 0 && !_changes.HasNews && !_isSnapshotUrgent
-            ? null
-            : Record(MaySnapshot && (_owesSnapshot || _snapshots.IsDueAtEnd(_clock.WallMs)), isLeaving: true);
+        if (Written == 0 && !_changes.HasNews && !_isSnapshotUrgent)
+        {
+            return null;
+        }
+
+        bool isSnapshot = MaySnapshot && (_owesSnapshot || _snapshots.IsDueAtEnd(_clock.WallMs));
+        return Record(isSnapshot, isLeaving: true, TakeWatermark(isSnapshot, isLeaving: true));
     }
 
-    private OutgoingRecord Record(bool isSnapshot, bool isLeaving)
+    private OutgoingRecord Record(bool isSnapshot, bool isLeaving, byte[]? watermark)
     {
         MemberState state = new()
         {
@@ -515,7 +538,12 @@ internal sealed class Leader : IProgressListener
         ProgressRecord record = isSnapshot ? _log.Snapshot(state, header: (_subject, claim)) : new ProgressRecord(state, [changes]);
         IReadOnlyList<byte[]> parts = RecordCodec.Encode(record, _settings.PayloadBytesMax, Term.Header.Own);
 
-        // The roster comes first, so that a snapshot covers it and yet keeps it.
+        // The watermark and the roster come first, so that a snapshot covers them and yet keeps them.
+        if (watermark is not null)
+        {
+            parts = [watermark, .. parts];
+        }
+
         if (!isLeaving && (IsRosterDue() || (isSnapshot && Workers.Count > 1)))
         {
             _rosterAtMs = _clock.NowMs;
