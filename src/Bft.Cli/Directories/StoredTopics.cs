@@ -74,6 +74,7 @@ internal static class StoredTopics
         if (listed > 0 && !session.IsJson)
         {
             session.Note("The figures are the witnesses' claims, merged from a quorum. They are not verified.");
+            session.Note("The size is that of the messages alone. `bft status` shows what the largest topics take with their proofs.");
         }
     }
 

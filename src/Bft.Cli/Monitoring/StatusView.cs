@@ -83,7 +83,7 @@ internal sealed class StatusView(ClusterFile cluster, WitnessHealth[] answers, D
         if (LargestTopics().Where(size => size.Bytes >= ShownBytesMin).Take(3).ToArray() is [_, ..] largest)
         {
             IEnumerable<string> sizes = largest.Select(size => $"{PlainText.Escape(size.Topic.Name)} ({Amounts.Size(size.Bytes)})");
-            console.WriteLine($"  The largest topics that this identity may see: {string.Join(", ", sizes)}.");
+            console.WriteLine($"  The largest topics that this identity may see, with their proofs: {string.Join(", ", sizes)}.");
         }
 
         ShowShares(console);

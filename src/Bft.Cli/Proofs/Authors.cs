@@ -38,23 +38,26 @@ internal sealed class Authors(ClusterFile cluster)
             say($"  The names are those of the directory as of {ProofWords.Time(time)}.");
         }
 
-        foreach (PublicKey key in keys.Distinct())
+        PublicKey[] signers = [.. keys.Distinct()];
+        foreach (PublicKey key in signers.Where(key => !SharesName(key)))
         {
-            string start = key.ToString()[..8];
             if (NamesOf(key) is [] && cluster.Ownership.Organisations.Count > 0)
             {
-                say($"  To name the key {start}, use a recent --directory, and a cluster.yaml that lists the admin who added it.");
+                say($"  To name the key {StartOf(key)}, use a recent --directory, and a cluster.yaml that lists the admin who added it.");
             }
 
             if (IsRetired(key))
             {
-                say($"  The key {start} of {Describe(key)} is retired. The file does not show when it signed.");
+                say($"  The key {StartOf(key)} of {Describe(key)} is retired. The file does not show when it signed.");
             }
+        }
 
-            foreach (string name in NamesOf(key).Where(HasHadSeveralKeys))
-            {
-                say($"  The name {name} has had other keys than {start}, which may belong to somebody else.");
-            }
+        foreach (string name in signers.SelectMany(NamesOf).Distinct().Where(HasHadSeveralKeys))
+        {
+            IEnumerable<string> used = signers.Where(key => NamesOf(key).Contains(name))
+                .Select(key => IsRetired(key) ? $"{StartOf(key)} (retired)" : StartOf(key));
+            say($"  Its admin has given {name} {_keys[name].Count()} keys, of which this file has {string.Join(" and ", used)}. "
+                + "The file does not show who held a key, or when it signed.");
         }
     }
 
@@ -73,6 +76,8 @@ internal sealed class Authors(ClusterFile cluster)
         .. _names[key].Where(name => cluster.Clients.All(listed => listed.Name != name)).Order(StringComparer.Ordinal)
             .Prepend(cluster.NameOf(key)).OfType<string>().Distinct(StringComparer.Ordinal),
     ];
+
+    private static string StartOf(PublicKey key) => key.ToString()[..8];
 
     private bool HasHadSeveralKeys(string name) => _keys[name].Skip(1).Any();
 }

@@ -1,6 +1,8 @@
+using System.Text;
 using Bft.Cli.Output;
 using Bft.Cli.Subscribing;
 using Bft.Configuration;
+using Bft.Protocol.Bodies;
 
 namespace Bft.Cli.Proofs;
 
@@ -10,6 +12,7 @@ internal sealed class ShownProof : IDisposable
     private readonly StandardRecords _output = new(isDurable: false);
     private readonly Session _session;
     private readonly MessageWriter? _writer;
+    private readonly bool _isText;
     private bool _isClosed;
 
     /// <param name="session">The command.</param>
@@ -18,6 +21,7 @@ internal sealed class ShownProof : IDisposable
     public ShownProof(Session session, ClusterFile cluster, MessageFormat? format)
     {
         _session = session;
+        _isText = format == MessageFormat.Text;
         _writer = format is { } chosen ? new MessageWriter(_output, chosen, cluster) { LabelsOrder = true } : null;
     }
 
@@ -34,7 +38,7 @@ internal sealed class ShownProof : IDisposable
         {
             foreach (ShownMessage message in messages)
             {
-                _writer.Write(message);
+                _writer.Write(_isText ? InWords(message) : message);
             }
 
             _writer.Flush();
@@ -58,6 +62,19 @@ internal sealed class ShownProof : IDisposable
     {
         _writer?.Dispose();
         _output.Dispose();
+    }
+
+    /// <summary>A change of the directory is binary, so its records are described instead.</summary>
+    private static ShownMessage InWords(ShownMessage message)
+    {
+        if (message.Header.Topic != ClusterDirectory.Topic
+            || DirectoryChange.Parse(message.Header.Cluster, message.Message.Payload.Span) is not { } change)
+        {
+            return message;
+        }
+
+        string text = string.Join(". ", change.Records.Select(record => record.Entry.Describe()));
+        return message with { Content = new DecodedMessage(new Message(Encoding.UTF8.GetBytes(text)), DecodeError.None) };
     }
 
     private void WhileOpen(Action write)

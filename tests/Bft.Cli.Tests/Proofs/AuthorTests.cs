@@ -19,8 +19,9 @@ public sealed class AuthorTests
         await cluster.OkAsync("export", "$bft/directory", "--tail", "1", "--out", cluster["part"]);
 
         BftResult whole = await cluster.OkAsync("verify", cluster["receipt"], "--directory", cluster["whole"]);
-        Assert.Contains("of alice@default is retired", whole.Output, StringComparison.Ordinal);
-        Assert.Contains("alice@default has had other keys", whole.Output, StringComparison.Ordinal);
+        Assert.Matches(@"has given alice@default 2 keys, of which this file has \w{8} \(retired\)\. The file does not show who", whole.Output);
+        BftResult shown = await cluster.OkAsync("verify", cluster["whole"], "--show");
+        Assert.Matches(@"Retire the key \w{8} of alice@default\. Set the client alice@default", shown.Output);
         Assert.Empty(whole.Error);
 
         string[] withNames = ["verify", cluster["receipt"], "--directory", cluster["whole"], "--publisher"];
