@@ -99,7 +99,7 @@ internal sealed class GroupViews(BftClient client, TimeProvider time)
     private static (bool IsStopped, int Failing, long Dead, long Waiting) TroubleOf(GroupReading group)
     {
         IReadOnlyList<GroupTopicStatus> topics = group.Status?.Topics ?? [];
-        long dead = topics.Sum(topic => topic.DeadLetters ?? 0) + (group.Status?.WithheldLetters ?? 0);
+        long dead = topics.Sum(topic => topic.DeadLetters ?? 0) + (group.Status?.OtherLetters ?? 0);
         return (topics.Any(topic => topic.IsProgressLost), topics.Sum(topic => topic.Failing.Count),
             dead, topics.Sum(topic => topic.Open - topic.Delayed));
     }

@@ -169,9 +169,18 @@ internal static class TopicCommand
             + $"readers with --read. To keep those, pass --read {ShellWord.Of(string.Join(',', wider.Readers))}.");
     }
 
-    private static void Edit(Session session, DirectoryEdit edit) => Set(session, edit, edit.FindTopic(session.Get(Name))
-        ?? throw new DirectoryException(
-            $"{edit.Organisation.Name} has no entry '{session.Get(Name)}'. `bft topic add` makes one."));
+    private static void Edit(Session session, DirectoryEdit edit)
+    {
+        string name = session.Get(Name);
+        if (edit.FindTopic(name) is not { } entry)
+        {
+            throw new DirectoryException(edit.Draft.FindOrClosed(new EntryId(EntryKind.Topic, name)) is DirectoryTopic
+                ? $"The entry '{name}' is closed, because its last change no longer counts. `bft topic add` opens it again."
+                : $"{edit.Organisation.Name} has no entry '{name}'. `bft topic add` makes one.");
+        }
+
+        Set(session, edit, entry);
+    }
 
     private static void Set(Session session, DirectoryEdit edit, DirectoryTopic before)
     {

@@ -18,7 +18,7 @@ internal sealed class CheckupGauges : IDisposable
         AddOfGroups("bft_group_delayed_jobs", "The open jobs that wait for their time.", (topic, _) => topic.Delayed);
         AddOfGroups("bft_group_oldest_job_seconds", "How long its oldest job that is due has waited.", (topic, now) => AgeOf(topic.WaitingSince, now));
         Add("bft_group_dead_letters", "Its dead letters that nobody has retried or removed.", last =>
-            OfGroups(last, (topic, _) => topic.DeadLetters).Concat(WithheldLettersOf(last)));
+            OfGroups(last, (topic, _) => topic.DeadLetters).Concat(OtherLettersOf(last)));
         Add("bft_consumer_held_messages", "The messages that a topic keeps until a consumer is done.", last =>
             last.Checkup.Holds.Select(one => One(one.Hold.Messages, ("topic", one.Topic.Name), ("consumer", one.Hold.Consumer))));
         Add("bft_consumer_held_seconds", "The age of the oldest of those messages.", last =>
@@ -49,10 +49,10 @@ internal sealed class CheckupGauges : IDisposable
         select One(value.Value, ("group", reading.Name), ("topic", topic.Topic.Name));
 
     /// <summary>Only a letter itself names the topic of its job.</summary>
-    private static IEnumerable<Measurement<double>> WithheldLettersOf(Result last) =>
+    private static IEnumerable<Measurement<double>> OtherLettersOf(Result last) =>
         from reading in last.Checkup.Groups
-        where reading.Status?.WithheldLetters > 0
-        select One(reading.Status!.WithheldLetters, ("group", reading.Name), ("topic", ""));
+        where reading.Status?.OtherLetters > 0
+        select One(reading.Status!.OtherLetters, ("group", reading.Name), ("topic", ""));
 
     private void Add(string name, string description, Func<Result, IEnumerable<Measurement<double>>> read) =>
         Meter.CreateObservableGauge(name, () => _last is { } last ? read(last) : [], description: description);

@@ -37,9 +37,9 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
         }
 
         List<Finding> findings = [.. status.Topics.SelectMany(topic => Of(group.Name, topic)), .. Exposed(status)];
-        if (status.WithheldLetters > 0)
+        if (status.OtherLetters > 0)
         {
-            findings.Add(GivenUp(group.Name, $"at least {Amounts.Number(status.WithheldLetters)} of the jobs that this identity may not read"));
+            findings.Add(GivenUp(group.Name, $"at least {Amounts.Number(status.OtherLetters)} of the jobs that are purged, or that this identity may not read"));
         }
 
         // A group whose records are all gone no longer names its topics.
@@ -75,7 +75,8 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
     }
 
     private static Finding GivenUp(string group, string jobs) => new("dead-letters", group, $"The group '{group}' has given up {jobs}.",
-        $"Read them with `bft dead list {Screen.Quoted(group)}`, and then use `bft dead retry` or `bft dead remove`. Use a key that may read the jobs.");
+        $"Read them with `bft dead list {Screen.Quoted(group)}`, and then use `bft dead retry` or `bft dead remove`. "
+        + "Use a key that may read the jobs, or for a purged job the key of its worker.");
 
     private IEnumerable<Finding> Exposed(GroupStatus status) =>
         from letters in status.LetterTopics
@@ -103,11 +104,16 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
 
         if (now - topic.WaitingSince > limits.Lag)
         {
-            bool isWorking = topic.Members.Any(member => member.State == GroupMemberState.Working);
+            string advice = topic.Failing.Count > 0 ? "Mend its failing jobs, and check that a worker runs." : "Start a worker.";
+            if (topic.Members.Any(member => member.State == GroupMemberState.Working))
+            {
+                advice = "Start more workers. If some are idle, the job waits for a slow one with the same key, so look at the worker that runs that.";
+            }
+
             yield return new Finding("lag", group,
                 $"A job of '{topic.Topic}' has waited {Amounts.Age(topic.WaitingSince!.Value, now)} for the group '{group}', which has "
                 + $"{Amounts.Number(topic.Open, !topic.IsExact)} open and {Amounts.Number(topic.Running)} running.",
-                isWorking ? "Start more workers." : topic.Failing.Count > 0 ? "Mend its failing jobs, and check that a worker runs." : "Start a worker.");
+                advice);
         }
 
         if (topic.DeadLetters is > 0 and long letters)

@@ -91,9 +91,9 @@ internal static class GroupShowCommand
             session.Note("Not all open jobs and dead letters were read, so more may be delayed or dead. --exact reads all that this identity may.");
         }
 
-        if (status.WithheldLetters > 0)
+        if (status.OtherLetters > 0)
         {
-            session.Note($"The group has at least {Counted.DeadLetters(status.WithheldLetters)} whose jobs this identity may not read.");
+            session.Note($"The group has at least {Counted.DeadLetters(status.OtherLetters)} whose jobs are purged, or that this identity may not read.");
         }
 
         if (status.UnlistedTopics > 0)

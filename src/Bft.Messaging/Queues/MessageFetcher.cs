@@ -112,9 +112,9 @@ internal sealed class MessageFetcher(TopicStreams streams)
             foreach (SlotsSkipped gap in next.Gaps)
             {
                 floors[gap.Stream] = gap.Floor;
-                if (gap.IsWithheld)
+                for (ulong sequence = gap.First.Value; gap.IsWithheld && sequence < gap.Floor.Value; sequence++)
                 {
-                    OnWithheld?.Invoke(new Slot(gap.Stream, gap.First));
+                    OnWithheld?.Invoke(new Slot(gap.Stream, new Sequence(sequence)));
                 }
             }
 

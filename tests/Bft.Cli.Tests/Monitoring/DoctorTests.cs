@@ -82,7 +82,16 @@ public sealed class DoctorTests : IDisposable
         await Task.Delay(1500);
         JsonElement dead = (await ExpectAsync(ExitCode.Findings, "dead-letters"))[0];
         Assert.Contains("at least 1 of the jobs", dead.GetProperty("problem").GetString(), StringComparison.Ordinal);
-        await _cluster.OkAsync("dead", "remove", "mill", "--all");
+        await _cluster.OkAsync("dead", "retry", "mill", "--all");
+        await ExpectAsync(ExitCode.Findings, "lag");
+        await _cluster.OkAsync("consume", "jobs", "-g", "mill", "-n", "1");
+        await ExpectAsync(ExitCode.Ok);
+
+        // The group's work on one topic pushes out the records about the other.
+        await _cluster.OkAsync("topic", "add", "group/mill", "--retain-bytes", "8000", "--yes");
+        await _cluster.OkAsync("publish", "notes", "--lines", _cluster.Write("lines", Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat("x\n", 150)))));
+        await _cluster.OkAsync("consume", "notes", "-g", "mill", "-n", "150", "--max-ack-pending", "1");
+        await Task.Delay(2500);
         await ExpectAsync(ExitCode.Ok);
 
         // The worker has seen this job, and is gone when it becomes due.
@@ -91,6 +100,46 @@ public sealed class DoctorTests : IDisposable
         await _cluster.OkAsync("consume", "jobs", "-g", "mill", "-n", "1");
         await ExpectAsync(ExitCode.Findings, "lag");
         await _cluster.OkAsync("consume", "jobs", "-g", "mill", "-n", "1");
+        await ExpectAsync(ExitCode.Ok);
+    }
+
+    [Fact]
+    public async Task An_admin_sees_a_job_of_which_only_a_copy_is_left_and_the_letter_of_a_purged_job()
+    {
+        await _cluster.StartAsync(0, 1, 2, 3);
+        await _cluster.OkAsync("group", "add", "mill", "--members", "client");
+        await _cluster.OkAsync("topic", "add", "jobs", "--publish", "client", "--read", "client", "--until-done", "mill");
+        await _cluster.OkAsync("publish", "jobs", "reminder", "--delay", "30d");
+        await _cluster.OkAsync("publish", "jobs", "bad");
+        for (int job = 0; job < 12; job++)
+        {
+            await _cluster.OkAsync("publish", "jobs", "--file", _cluster.Write("large", RandomNumberGenerator.GetBytes(1_000_000)));
+        }
+
+        using (BftProcess worker = BftProcess.Start(
+            "consume", "jobs", "-g", "mill", "--max-deliver", "1", "--exec", "[ $(wc -c) != 3 ]", "-c", _cluster.Yaml))
+        {
+            for (int look = 0; (await _cluster.OkAsync("topic", "list", "jobs", "--json")).Events[0].GetProperty("messages").GetInt32() > 0; look++)
+            {
+                Assert.True(look < 120, worker.Written());
+                await Task.Delay(500);
+            }
+
+            worker.Terminate();
+            await worker.EndAsync();
+        }
+
+        JsonElement group = (await _cluster.OkAsync("group", "show", "mill", "-i", "admin", "--json")).Events[0];
+        Assert.Equal((1, 1), (group.GetProperty("open").GetInt32(), group.GetProperty("delayed").GetInt32()));
+
+        await _cluster.OkAsync("topic", "purge", "jobs", "--yes");
+        foreach (string identity in (string[])["admin", "client"])
+        {
+            _identity = identity;
+            await ExpectAsync(ExitCode.Findings, "dead-letters");
+        }
+
+        await _cluster.OkAsync("dead", "remove", "mill", "--all");
         await ExpectAsync(ExitCode.Ok);
     }
 

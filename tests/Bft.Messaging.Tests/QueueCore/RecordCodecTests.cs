@@ -144,17 +144,17 @@ public sealed class RecordCodecTests
     }
 
     [Fact]
-    public void A_watermark_has_the_documented_bytes_and_leaves_out_streams_that_do_not_fit()
+    public void A_watermark_has_the_documented_bytes()
     {
-        Watermark watermark = new(1, 2, 3, new Dictionary<StreamKey, ulong> { [new(4, 5)] = 6, [new(7, 8)] = 9 });
+        Watermark watermark = new(new string('a', 32), 1, 2, 3, new Dictionary<StreamKey, ulong> { [new(6, 7)] = 8 }) { Version = (4, 5) };
 
-        byte[] bytes = watermark.Encode(bytesMax: 64);
+        byte[] bytes = watermark.Encode();
 
-        Assert.Equal(
-            "04" + "0100000000000000" + "0200000000000000" + "0300000000000000" + "040000000000000005000000" + "0600000000000000",
-            Convert.ToHexStringLower(bytes));
-        Assert.Equal(bytes, Watermark.TryParse(bytes)!.Encode(int.MaxValue));
+        string numbers = string.Concat(Enumerable.Range(1, 6).Select(number => $"0{number}00000000000000"));
+        Assert.Equal($"04{watermark.Subject}{numbers}070000000800000000000000", Convert.ToHexStringLower(bytes));
+        Assert.Equal(bytes, Watermark.TryParse(bytes)!.Encode());
+        Assert.Equal((1, 0), (Watermark.StreamsIn(bytes.Length), Watermark.StreamsIn(bytes.Length - 1)));
         Assert.Null(Watermark.TryParse(bytes.AsMemory(..^1)));
-        Assert.Null(Watermark.TryParse((watermark with { FirstDueMs = long.MaxValue }).Encode(64)));
+        Assert.Null(Watermark.TryParse((watermark with { FirstDueMs = long.MaxValue }).Encode()));
     }
 }

@@ -39,7 +39,7 @@ internal sealed class DeadLetterChanges(MessageBus bus, GroupHistory history, IR
     private static void Drop(DeadJob job, ProgressChanges changes) => job.Open.ForEach(letter => changes.Finish(letter));
 
     /// <summary>The mark becomes the job's only open entry, so that a letter that was published twice does not run it twice.</summary>
-    private static void Retry(DeadJob job, OriginalJob original, ProgressChanges changes)
+    private void Retry(DeadJob job, OriginalJob original, ProgressChanges changes)
     {
         JobId id = JobId.Of(job.Letter!.Position);
         foreach (JobRange letter in job.Open.Concat(job.Retried))
@@ -54,7 +54,8 @@ internal sealed class DeadLetterChanges(MessageBus bus, GroupHistory history, IR
 
         // The member may have crashed between the letter and the record that finishes the job.
         changes.Finish(original.Range);
-        changes.Mark(id, new Mark(Count: 0, Version: 1, Holder: 0, DueMs: 0, Origin: new Origin(job.Letter.JobPosition)));
+        long nowMs = Math.Max(bus.Now.ToUnixTimeMilliseconds(), 0);
+        changes.Mark(id, new Mark(Count: 0, Version: 1, Holder: 0, DueMs: nowMs, Origin: new Origin(job.Letter.JobPosition)));
     }
 
     private async Task<DeadLetterResult> RecordAsync(

@@ -59,6 +59,8 @@ internal sealed class DeadLetterIndex
     public IEnumerable<DeadJob> Jobs =>
         _jobs.Values.Where(job => job.Letter is not null).OrderBy(job => JobId.Of(job.Letter!.Position), JobId.Order);
 
+    public int Count => _letters;
+
     private bool HasWithheld { get; set; }
 
     private string Group => _history.Group;
@@ -158,15 +160,36 @@ internal sealed class DeadLetterIndex
     private async Task ReadAsync(Topic topic, long readBytesMax, CancellationToken cancellationToken)
     {
         IReadOnlyList<StreamInfo> kept = await _client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
-        UnfinishedReader reader = new(_client, topic, kept, HandledIn(Log, topic, kept));
+        TopicProgress? settled = null;
+        UnfinishedReader reader = new(_client, topic, kept, HandledIn(Log, topic, kept)) { OnWithheld = CountWithheld };
         await reader.ReadAsync(readBytesMax, message => Add(topic, message), cancellationToken).ConfigureAwait(false);
         _topics.Add(topic);
         IsComplete &= reader.IsAtEnd;
-        HasWithheld |= reader.WithheldBatches > 0;
-        if (topic == _history.UsualLetters)
+
+        void CountWithheld(Slot batch)
         {
-            OwnWithheldBatches = reader.WithheldBatches;
+            settled ??= HandledOrRetriedIn(topic, kept);
+            JobId first = new(StreamKey.Of(batch.Stream), new Offset(batch.Sequence.Value, 0));
+            if (settled.SkipFinished(first).Sequence == batch.Sequence.Value)
+            {
+                HasWithheld = true;
+                OwnWithheldBatches += topic == _history.UsualLetters ? 1 : 0;
+            }
         }
+    }
+
+    private TopicProgress HandledOrRetriedIn(Topic topic, IReadOnlyList<StreamInfo> kept)
+    {
+        TopicProgress settled = HandledIn(Log, topic, kept);
+        foreach ((JobId letter, Mark mark) in Log.Subjects.SelectMany(subject => Log.ProgressOf(subject).Marks))
+        {
+            if (mark.Origin is not null)
+            {
+                settled.Finish(letter.Range(endsBatch: false));
+            }
+        }
+
+        return settled;
     }
 
     private void Add(Topic letters, Delivery message)

@@ -58,13 +58,15 @@ public sealed class GroupAdmin
             });
         }
 
+        // The letters of a purged topic outlast it, although it is no longer listed.
+        int unattributed = topic is null ? dead.Count - topics.Sum(dead.CountFor) : 0;
         return new GroupStatus
         {
             Topics = statuses,
             UnlistedTopics = unlisted,
             MayLackTopics = !history.IsWhole,
             LetterTopics = history.LetterTopics,
-            WithheldLetters = topics.Exists(jobs => !Client.Cluster.MayRead(jobs, Client.Identity)) ? dead.OwnWithheldBatches : 0,
+            OtherLetters = unattributed + (unlisted > 0 || topics.Exists(jobs => dead.MayLack(jobs)) ? dead.OwnWithheldBatches : 0),
         };
     }
 
@@ -214,7 +216,8 @@ public sealed class GroupAdmin
 
         await Version1Migration.RunAsync(Client, jobs, history.Log, cancellationToken).ConfigureAwait(false);
         long held = status.Members.Where(member => member.State == GroupMemberState.Working).Sum(member => member.Jobs);
-        GroupState group = history.StateOf(subject) with { IsWorking = held > 0 };
+        GroupState group = new(
+            history.Group, history.Log.WatermarkOf(subject), held > 0 ? null : history.Members.LastHeardIn(subject, _bus.Now));
         OpenJobCount backlog = await OpenJobCount.CountAsync(_bus, jobs, group, progress, _options.ReadBytesMax, cancellationToken)
             .ConfigureAwait(false);
 

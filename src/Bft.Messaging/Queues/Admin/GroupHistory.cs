@@ -15,7 +15,6 @@ internal sealed class GroupHistory : IRecordSink
 
     private readonly Dictionary<StreamKey, ulong> _floors = []; // bound: the streams of the group's topic
     private readonly Dictionary<Topic, long> _letterTopics = []; // with the last term that has named each; bound: LetterTopicsMax
-    private readonly Dictionary<string, GroupState> _states = new(StringComparer.Ordinal); // by subject; bound: GroupLog.TopicsMax
     private readonly Lock _gate = new();
     private readonly MessageBus _bus;
     private readonly string _group;
@@ -85,8 +84,6 @@ internal sealed class GroupHistory : IRecordSink
 
     public static Topic TopicOf(string group) => new($"group/{group}");
 
-    public GroupState StateOf(string subject) => _states.GetValueOrDefault(subject) ?? new GroupState(_group);
-
     /// <exception cref="MessagingStateException">Retention has deleted progress in the topic.</exception>
     public void ThrowIfLost(Topic jobs)
     {
@@ -132,10 +129,6 @@ internal sealed class GroupHistory : IRecordSink
             _snapshots.OnMessage(message, entry, Math.Min(_bus.Now.ToUnixTimeMilliseconds(), entry.Record?.Member.TimeMs ?? 0));
             Members.OnMessage(source!.Value.Sender, source.Value.Position, message, entry);
             Writers.Add(source.Value.Sender);
-            if (_states.Count < GroupLog.TopicsMax || _states.ContainsKey(message.Subject))
-            {
-                _states[message.Subject] = StateOf(message.Subject).After(message, entry);
-            }
 
             // An operator's record has no term of its own, and repeats the name so that it outlasts the leader's records.
             Topic letters = message.DeadLetterTopic ?? UsualLetters;
@@ -180,8 +173,9 @@ internal sealed class GroupHistory : IRecordSink
         GroupTopic topic = new(_bus.Client, jobs, _group, isMember: true) { DeadLetterTopic = letters == UsualLetters ? null : letters };
         await using (topic.ConfigureAwait(false))
         {
-            OutgoingRecord outgoing = new(
-                RecordCodec.Encode(record, topic.PayloadBytesMax), IsSnapshot: record.Snapshot is not null, Term: new TermHeader(0, Log.HighestTerm));
+            bool isSnapshot = record.Snapshot is not null;
+            byte[][] parts = [.. isSnapshot ? Log.EncodeWatermarks() : [], .. RecordCodec.Encode(record, topic.PayloadBytesMax)];
+            OutgoingRecord outgoing = new(parts, isSnapshot, Term: new TermHeader(0, Log.HighestTerm));
             await topic.StoreAsync(outgoing, cancellationToken).ConfigureAwait(false);
         }
     }

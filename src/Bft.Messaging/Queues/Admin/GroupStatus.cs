@@ -115,6 +115,6 @@ public sealed record GroupStatus
     /// <inheritdoc cref="GroupHistory.LetterTopics"/>
     internal IReadOnlyList<Topic> LetterTopics { get; init; } = [];
 
-    /// <summary>M3: the least number of dead letters that belong to topics which this client may not read.</summary>
-    internal int WithheldLetters { get; init; }
+    /// <summary>The least number of dead letters that no topic counts, because their jobs are purged or this client may not read them.</summary>
+    internal int OtherLetters { get; init; }
 }

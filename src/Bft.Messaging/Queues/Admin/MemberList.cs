@@ -41,6 +41,10 @@ internal sealed class MemberList
         _stored = streams.ToDictionary(stream => stream.Stream, stream => stream.Oldest);
     }
 
+    /// <summary>Returns when the last record of a topic's leader was stored. The witnesses have no time for a very new one.</summary>
+    public DateTimeOffset LastHeardIn(string subject, DateTimeOffset now) =>
+        _leaders.GetValueOrDefault(subject) is { } leader ? _stored.GetValueOrDefault(leader.Slot.Stream) ?? now : now;
+
     /// <summary>Returns the members that work on a topic, with the leader first. Call <see cref="AskTimesAsync"/> before.</summary>
     public IReadOnlyList<GroupMember> Of(BftClient client, string subject, TopicProgress progress)
     {
@@ -49,9 +53,8 @@ internal sealed class MemberList
             return [];
         }
 
-        // The witnesses have no time for a record that is newer than their count.
         DateTimeOffset now = client.Time.GetUtcNow();
-        DateTimeOffset heard = _stored.GetValueOrDefault(leader.Slot.Stream) ?? now;
+        DateTimeOffset heard = LastHeardIn(subject, now);
         Dictionary<ulong, int> held = progress.Claimed.CountBy(job => progress.MarkOf(job)!.Value.Holder).ToDictionary();
         (long term, Roster roster) = _rosters.GetValueOrDefault(leader.Slot.Stream);
         IEnumerable<GroupMember> workers = term == leader.Term.Counter ? roster.Workers.Select(worker => MemberOf(worker.Run, worker.Key)) : [];

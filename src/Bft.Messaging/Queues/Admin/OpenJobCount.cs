@@ -26,6 +26,7 @@ internal sealed class OpenJobCount
     private readonly GroupState _group;
     private readonly DateTimeOffset _now;
     private readonly LongestWait _wait;
+    private readonly bool _isBlind;
     private long _delayedMarks;
     private long _delayedBySenders;
 
@@ -37,6 +38,7 @@ internal sealed class OpenJobCount
         _progress = progress;
         _now = bus.Now;
         _wait = new LongestWait(_now);
+        _isBlind = MayOnlyList(_client, topic);
         _streams = kept.ToDictionary(stream => stream.Stream, stream => new Tally(stream));
     }
 
@@ -69,8 +71,11 @@ internal sealed class OpenJobCount
         UnfinishedReader reader = new(bus.Client, topic, kept, progress);
         backlog.CountMarks();
         backlog.FindFailing();
-        bool isBlind = MayOnlyList(bus.Client, topic);
-        if (!isBlind)
+        if (backlog._isBlind)
+        {
+            backlog.EstimateParked();
+        }
+        else
         {
             await backlog.CountParkedAsync(cancellationToken).ConfigureAwait(false);
             await reader.ReadAsync(readBytesMax, backlog.CountMessage, cancellationToken).ConfigureAwait(false);
@@ -80,7 +85,7 @@ internal sealed class OpenJobCount
         await backlog.FindOldestAsync(cancellationToken).ConfigureAwait(false);
         backlog.ApplyWatermark(reader);
         await backlog.FindWaitingAsync(cancellationToken).ConfigureAwait(false);
-        backlog.IsExact = isBlind ? backlog.Open == 0 : reader.IsAtEnd;
+        backlog.IsExact = backlog._isBlind ? backlog.Open == 0 : reader.IsAtEnd;
         return backlog;
     }
 
@@ -112,7 +117,8 @@ internal sealed class OpenJobCount
                 stream.Add(1, job.At.Sequence);
             }
 
-            if (mark.Origin is not null || job.At.Sequence >= stream.Kept.Start.Value)
+            bool mayBeParked = _isBlind && job.At.Sequence < WatermarkIn(job.Stream);
+            if (mark.Origin is not null || job.At.Sequence >= stream.Kept.Start.Value || mayBeParked)
             {
                 CountMark(stream.Kept.Stream, job.At.Sequence, mark);
             }
@@ -122,10 +128,30 @@ internal sealed class OpenJobCount
     private void CountMark(StreamId stream, ulong batch, Mark mark)
     {
         _delayedMarks += IsDelayed(mark) ? 1 : 0;
-        if (mark.Holder == 0 || !_group.IsWorking)
+        if (mark.Holder == 0 && mark.HasBegun)
         {
-            // A mark without a time of its own has waited at least since the last record.
-            _wait.Add(stream, batch, mark is { Holder: 0, DueMs: > 0 } ? mark.DueMs : _group.RecordedMs);
+            _wait.Add(stream, batch, mark.DueMs);
+        }
+        else if (mark.Holder != 0 && _group.SilentSince is { } stopped)
+        {
+            _wait.AddDue(stopped.ToUnixTimeMilliseconds());
+        }
+    }
+
+    private ulong WatermarkIn(StreamKey stream) => _group.Watermark?.Batches.GetValueOrDefault(stream) ?? 0;
+
+    /// <summary>U4: the copies cannot be read either, so each range below the floor that the leader has left open counts as one job.</summary>
+    private void EstimateParked()
+    {
+        foreach (Tally stream in _streams.Values)
+        {
+            StreamKey key = StreamKey.Of(stream.Kept.Stream);
+            Offset end = new(Math.Min(WatermarkIn(key), stream.Kept.Start.Value), 0);
+            foreach (JobRange range in _progress.OpenIn(new JobRange(key, default, end)))
+            {
+                stream.Add(1, range.From.Sequence);
+                stream.IsEstimate = true;
+            }
         }
     }
 
@@ -189,7 +215,9 @@ internal sealed class OpenJobCount
         }
 
         _streams[message.Stream].Add(1, id.At.Sequence);
-        if (mark is null or { Count: 0, Holder: 0 })
+
+        // Below the watermark, the leader has passed over such a job on purpose, because it has another subject.
+        if (mark?.HasBegun != true && (envelope.Due is not null || id.At.Sequence >= WatermarkIn(id.Stream)))
         {
             _delayedBySenders += envelope.Due > _now ? 1 : 0;
             _wait.Add(message.Stream, id.At.Sequence, envelope.Due?.ToUnixTimeMilliseconds() ?? 0);
@@ -199,22 +227,19 @@ internal sealed class OpenJobCount
     /// <summary>An unread job waits since it was stored, unless the leader has said that it is delayed or has begun.</summary>
     private void ApplyWatermark(UnfinishedReader reader)
     {
-        Watermark? watermark = _group.Watermark?.Generation == _progress.Generation ? _group.Watermark : null;
-        bool coversOpenJob = false;
         foreach ((StreamId stream, JobRange[] ranges) in reader.Unread.Where(unread => _streams[unread.Stream].Open > 0))
         {
-            Offset start = new(watermark?.Batches.GetValueOrDefault(StreamKey.Of(stream)) ?? 0, 0);
-            coversOpenJob |= ranges[0].From < start;
+            Offset start = new(WatermarkIn(StreamKey.Of(stream)), 0);
             if (Array.FindIndex(ranges, range => start < range.To) is >= 0 and int first)
             {
                 _wait.Add(stream, Offset.Max(start, ranges[first].From).Sequence);
             }
         }
 
-        // A leader does not withdraw a watermark whose jobs are all finished.
-        if (coversOpenJob && watermark is { FirstDueMs: > 0 })
+        if ((_isBlind || !reader.IsAtEnd) && _group.Watermark is { FirstDueMs: > 0 } watermark)
         {
-            _delayedBySenders = Math.Max(_delayedBySenders, watermark.Delayed);
+            int overdue = watermark.FirstDueMs <= _now.ToUnixTimeMilliseconds() ? 1 : 0;
+            _delayedBySenders = Math.Max(_delayedBySenders, watermark.Delayed - overdue);
             _wait.AddDue(watermark.FirstDueMs);
         }
     }

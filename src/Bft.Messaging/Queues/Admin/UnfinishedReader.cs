@@ -18,7 +18,6 @@ internal sealed class UnfinishedReader
     private readonly Dictionary<StreamId, Sequence> _ends = []; // bound: the topic's streams
     private readonly MessageFetcher _fetcher;
     private readonly TimeProvider _time;
-    private readonly TopicProgress _progress;
 
     /// <param name="client">Reads.</param>
     /// <param name="topic">The topic.</param>
@@ -27,7 +26,6 @@ internal sealed class UnfinishedReader
     public UnfinishedReader(BftClient client, Topic topic, IReadOnlyList<StreamInfo> kept, TopicProgress progress)
     {
         _time = client.Time;
-        _progress = progress;
         TopicStreams streams = new(client, topic);
         ILookup<StreamKey, JobRange> finished = progress.Finished.ToLookup(range => range.Stream);
         foreach (StreamInfo stream in kept)
@@ -39,7 +37,7 @@ internal sealed class UnfinishedReader
             }
         }
 
-        _fetcher = new MessageFetcher(streams) { OnWithheld = CountWithheld };
+        _fetcher = new MessageFetcher(streams) { OnWithheld = batch => OnWithheld?.Invoke(batch) };
     }
 
     /// <summary>The unfinished ranges that the limit has left unread, in order within each stream.</summary>
@@ -47,8 +45,8 @@ internal sealed class UnfinishedReader
 
     public bool IsAtEnd => _unread.Count == 0;
 
-    /// <summary>M3: the unfinished batches that it has passed over, because this client may not read their dead letters.</summary>
-    public int WithheldBatches { get; private set; }
+    /// <summary>M3: is told of each batch that it passes over, because this client may not read its dead letters.</summary>
+    public Action<Slot>? OnWithheld { get; init; }
 
     /// <summary>Passes on the unfinished messages, until about so many bytes were read.</summary>
     public async Task ReadAsync(long bytesMax, Action<Delivery> onMessage, CancellationToken cancellationToken)
@@ -108,15 +106,6 @@ internal sealed class UnfinishedReader
         }
 
         return new Sequence(last);
-    }
-
-    private void CountWithheld(Slot batch)
-    {
-        JobId first = new(StreamKey.Of(batch.Stream), new Offset(batch.Sequence.Value, 0));
-        if (_progress.SkipFinished(first).Sequence == batch.Sequence.Value)
-        {
-            WithheldBatches++;
-        }
     }
 
     private void Take(DeliveredBatch batch, Action<Delivery> onMessage)

@@ -55,6 +55,13 @@ internal sealed class GroupLog
     /// <summary>Tells whether nothing that the group has recorded about a topic can be missing.</summary>
     public bool IsWhole(string subject) => CoversGaps(_topics.GetValueOrDefault(subject)?.Covered);
 
+    /// <summary>Returns the last watermark of a topic, if it covers an open job.</summary>
+    public Watermark? WatermarkOf(string subject) =>
+        _topics.GetValueOrDefault(subject) is { Watermark: { } last } topic && last.CoversOpenJob(topic.Progress) ? last : null;
+
+    /// <summary>Returns the messages that must come before a snapshot.</summary>
+    public IEnumerable<byte[]> EncodeWatermarks() => _topics.Keys.Select(WatermarkOf).OfType<Watermark>().Select(one => one.Encode());
+
     /// <summary>Returns the <see cref="SubjectClaim"/> of the records about a topic since its last reset, or null.</summary>
     public string? ClaimIn(string subject) =>
         _topics.GetValueOrDefault(subject) is { } topic && topic.ClaimGeneration == topic.Progress.Generation ? topic.Claim : null;
@@ -189,7 +196,7 @@ internal sealed class GroupLog
 
         if (Watermark.TryParse(message.Payload) is { } watermark)
         {
-            return new LogEntry(Watermark: watermark);
+            return Apply(watermark);
         }
 
         if (RecordCodec.TryParsePart(message.Payload) is not { } part)
@@ -211,6 +218,22 @@ internal sealed class GroupLog
                 && HasRoomFor(record.Sections.Select(one => one.Subject))
                 ? Apply(message, record)
                 : new LogEntry(IsMalformed: true);
+    }
+
+    private LogEntry Apply(Watermark watermark)
+    {
+        if (!HasRoomFor([watermark.Subject]))
+        {
+            return new LogEntry(IsMalformed: true);
+        }
+
+        Entry topic = EntryOf(watermark.Subject);
+        if (topic.Watermark is null || watermark.Version.CompareTo(topic.Watermark.Version) > 0)
+        {
+            topic.Watermark = watermark;
+        }
+
+        return new LogEntry(Watermark: watermark);
     }
 
     private LogEntry Apply(GroupMessage message, GroupRecord record)
@@ -269,6 +292,8 @@ internal sealed class GroupLog
         public string? Claim { get; private set; }
 
         public long ClaimGeneration { get; private set; } = -1;
+
+        public Watermark? Watermark { get; set; }
 
         public bool HasVersion1 { get; set; }
 

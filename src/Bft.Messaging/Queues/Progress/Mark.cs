@@ -34,6 +34,9 @@ internal readonly record struct Mark(int Count, int Version, ulong Holder, long 
     /// <remarks>A leader knows all that earlier terms have handed out, so its marks outrank a deposed leader's late ones.</remarks>
     public long Term { get; init; }
 
+    /// <summary>Whether the job is held, has failed or is retried. A job that was only given back has not begun.</summary>
+    public bool HasBegun => Count > 0 || Holder != 0 || Origin is not null;
+
     public bool IsNewerThan(Mark other) =>
         (Term, Count, Version, Holder, DueMs, (byte)Suspicion).CompareTo(
             (other.Term, other.Count, other.Version, other.Holder, other.DueMs, (byte)other.Suspicion)) > 0;

@@ -9,7 +9,8 @@ internal static class SectionCodec
     /// <summary>The end of the year 9999.</summary>
     public const long TimeMsMax = 253_402_300_799_999;
 
-    private const int SubjectBytes = 16;
+    public const int SubjectBytes = 16;
+
     private const long EndOfList = 0, NewStream = 1, FirstDistance = 2;
     private const int SuspicionBits = 7, NewHolder = 8, NewDue = 16, HasOrigin = 32, NewTerm = 64;
 

@@ -76,7 +76,7 @@ internal sealed class Leader : IProgressListener
         Workers = new Workers(settings, Term, _progress, _changes, _jobs, _assignments, clock);
         Intake = new JobIntake(settings, _progress, _jobs, _changes, _assignments, Workers);
         _assigner = new JobAssigner(settings, _jobs, Intake, _changes, _assignments, Workers);
-        _watermarks = new WatermarkWriter(settings, _progress, _jobs, Intake, clock);
+        _watermarks = new WatermarkWriter(subject, settings, _log, _jobs, Intake, clock);
         _progress.Listener = this;
     }
 
@@ -339,7 +339,7 @@ internal sealed class Leader : IProgressListener
 #if PLANTED
         isSnapshotDue &= !Crypto.Planted.Is("group-never-snapshots");
 #endif
-        byte[]? watermark = TakeWatermark(isSnapshotDue, isLeaving: false);
+        Watermark? watermark = TakeWatermark(isLeaving: false);
         bool hasNewsForGroup = _settings.IsGroup && (isSnapshotDue || watermark is not null || HasOwnNews());
         return _changes.HasNews || (isSnapshotDue && _isSnapshotUrgent) || hasNewsForGroup
             ? Record(isSnapshotDue, isLeaving: false, watermark)
@@ -392,11 +392,6 @@ internal sealed class Leader : IProgressListener
         {
             Workers.ReadBack = record.Member.Number;
             _mayAnswer = true;
-        }
-
-        if (record.Snapshot is not null && record.Member.Run != _run)
-        {
-            _watermarks.OnSnapshot();
         }
 
         _awaitsOwnSnapshot &= record.Snapshot is null;
@@ -479,15 +474,8 @@ internal sealed class Leader : IProgressListener
 
     private bool IsRosterDue() => Workers.HasNewRoster && _clock.NowMs - _rosterAtMs >= RosterEveryMs;
 
-    private byte[]? TakeWatermark(bool isSnapshot, bool isLeaving)
-    {
-        if (isSnapshot)
-        {
-            _watermarks.OnSnapshot();
-        }
-
-        return _settings.IsGroup && Term.Phase == TermPhase.Leading ? _watermarks.TryTake(isUrgent: isSnapshot || isLeaving) : null;
-    }
+    private Watermark? TakeWatermark(bool isLeaving) =>
+        _settings.IsGroup && Term.Phase == TermPhase.Leading ? _watermarks.TryTake(isUrgent: isLeaving) : null;
 
     private OutgoingRecord? LastRecord()
     {
@@ -499,10 +487,10 @@ internal sealed class Leader : IProgressListener
         }
 
         bool isSnapshot = MaySnapshot && (_owesSnapshot || _snapshots.IsDueAtEnd(_clock.WallMs));
-        return Record(isSnapshot, isLeaving: true, TakeWatermark(isSnapshot, isLeaving: true));
+        return Record(isSnapshot, isLeaving: true, TakeWatermark(isLeaving: true));
     }
 
-    private OutgoingRecord Record(bool isSnapshot, bool isLeaving, byte[]? watermark)
+    private OutgoingRecord Record(bool isSnapshot, bool isLeaving, Watermark? watermark)
     {
         MemberState state = new()
         {
@@ -538,10 +526,15 @@ internal sealed class Leader : IProgressListener
         ProgressRecord record = isSnapshot ? _log.Snapshot(state, header: (_subject, claim)) : new ProgressRecord(state, [changes]);
         IReadOnlyList<byte[]> parts = RecordCodec.Encode(record, _settings.PayloadBytesMax, Term.Header.Own);
 
-        // The watermark and the roster come first, so that a snapshot covers them and yet keeps them.
+        // Watermarks and the roster come first, so that a snapshot covers them and yet keeps them.
         if (watermark is not null)
         {
-            parts = [watermark, .. parts];
+            parts = [(watermark with { Version = (Term.Header.Own, state.Number) }).Encode(), .. parts];
+        }
+
+        if (isSnapshot)
+        {
+            parts = [.. _log.EncodeWatermarks(), .. parts];
         }
 
         if (!isLeaving && (IsRosterDue() || (isSnapshot && Workers.Count > 1)))

@@ -18,8 +18,8 @@ internal sealed class OpenJobs(QueueSettings settings, TopicProgress progress, M
     /// <summary>The jobs that could run and that no worker holds, in order.</summary>
     public SortedSet<OpenJob> Ready => _ready;
 
-    /// <summary>The jobs that were never handed out, apart from the distant ones.</summary>
-    public IEnumerable<JobFacts> Unmarked => _jobs.Values.Where(job => job.Mark is { Count: 0, Version: 0 }).Select(job => job.Facts);
+    /// <summary>The jobs that have not begun, apart from the distant ones.</summary>
+    public IEnumerable<JobFacts> Unbegun => _jobs.Values.Where(job => !job.Mark.HasBegun).Select(job => job.Facts);
 
     public long ReadyBytes { get; private set; }
 
