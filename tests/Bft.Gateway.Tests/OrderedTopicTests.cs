@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.ServerSentEvents;
 using System.Text;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using Bft.Amqp.Tests.Support;
 using Bft.Client;
@@ -92,6 +93,10 @@ public sealed class OrderedTopicTests : IAsyncLifetime
         Assert.Equal(4, (await _others[0].Client.Orders.GetStatusAsync("ships", _limit)).OrderedBatches);
         await amqp.ConsumeAsync("q");
         Assert.Equal("3:0", (await amqp.NextAsync()).Header(Header));
+
+        (_, JsonElement many) = await _gateway.PostJsonAsync("messages/ships?ordered", """[{"payload": "one"}, {"payload": "two"}]""");
+        string[] positions = [.. many.GetProperty("messages").EnumerateArray().Select(one => one.GetProperty("orderPosition").GetString()!)];
+        Assert.True(positions is ["4:0", "4:1" or "5:0"], many.ToString());
     }
 
     [Fact]

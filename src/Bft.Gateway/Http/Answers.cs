@@ -9,12 +9,23 @@ namespace Bft.Gateway;
 /// <summary>The problem details of RFC 9457.</summary>
 internal sealed record ProblemAnswer(
     string Type, string Title, int Status, string Detail,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] PublishedAnswer? Certified = null);
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] PublishedAnswer? Certified = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] int? Accepted = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] int? Entry = null);
 
 internal sealed record PublishedAnswer(
     string Topic, string Stream, ulong Sequence, int Position,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? OrderPosition,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] byte[]? Receipt);
+
+internal sealed record PublishedManyAnswer(string Topic, int Accepted, List<PlacedMessage> Messages);
+
+internal sealed record PlacedMessage(
+    string Stream, ulong Sequence, int Position, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? OrderPosition);
+
+/// <param name="Accepted">How many results have taken effect.</param>
+/// <param name="Gone">The indexes of the others, whose deliveries were over.</param>
+internal sealed record ResultsAnswer(int Accepted, List<int> Gone);
 
 internal sealed record SentAnswer(
     string Stream, ulong Sequence, int Position, bool Accepted,
@@ -68,6 +79,8 @@ internal sealed record MessageEvent(
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(ProblemAnswer))]
 [JsonSerializable(typeof(PublishedAnswer))]
+[JsonSerializable(typeof(PublishedManyAnswer))]
+[JsonSerializable(typeof(ResultsAnswer))]
 [JsonSerializable(typeof(SentAnswer))]
 [JsonSerializable(typeof(VerifiedAnswer))]
 [JsonSerializable(typeof(MailLinks))]

@@ -1,8 +1,5 @@
 using System.IO.Pipelines;
 using System.Net.WebSockets;
-using Bft.Client;
-using Bft.Messaging;
-using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.WebUtilities;
@@ -12,11 +9,9 @@ namespace Bft.Gateway;
 /// <summary>Routes HTTP requests, and turns failures into problem details (RFC 9457). openapi.json describes the routes.</summary>
 internal sealed class HttpApi(
     RequestGuard guard, RequestBodies bodies, TopicRights rights, EventStreams events, Mailboxes mailboxes, Queues queues, Proofs proofs,
-    ReceiptCheck receipts, IWebSocketServer webSockets, TopicWriter writer, OwnPositions positions, DirectoryWatch directory,
-    ClientRoutes clients, GatewayOptions options, RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
+    ReceiptCheck receipts, IWebSocketServer webSockets, TopicWriter writer, PublishRoutes publishing, ClientRoutes clients,
+    GatewayOptions options, RunLifetime lifetime, Monitoring monitoring, TimeProvider time)
 {
-    private const string RepeatAdvice = "It may still be delivered, so repeat it with the same Idempotency-Key.";
-
     private static readonly TimeSpan StopWait = TimeSpan.FromSeconds(2);
 
     public async Task ServeAsync(HttpContext http, bool hasRoom)
@@ -53,16 +48,18 @@ internal sealed class HttpApi(
         }
         catch (Exception error) when (!http.RequestAborted.IsCancellationRequested && !http.Response.HasStarted)
         {
-            (int status, string detail) = Explain(error);
-            if (status == 500)
+            Problem problem = Problem.Of(error);
+            if (problem.Status == 500)
             {
                 monitoring.Log.Defect(error);
             }
 
             writer.OnFailed(error);
-            monitoring.OnRefused(http.ClientAddress(), detail);
-            http.Response.StatusCode = status;
-            ProblemAnswer answer = new("about:blank", ReasonPhrases.GetReasonPhrase(status), status, detail, (error as Problem)?.Certified);
+            monitoring.OnRefused(http.ClientAddress(), problem.Message);
+            http.Response.StatusCode = problem.Status;
+            ProblemAnswer answer = new(
+                "about:blank", ReasonPhrases.GetReasonPhrase(problem.Status), problem.Status, problem.Message, problem.Certified,
+                problem.Accepted, problem.Entry);
             await http.AnswerAsync(answer, AnswerJson.Default.ProblemAnswer, "application/problem+json");
         }
     }
@@ -73,22 +70,6 @@ internal sealed class HttpApi(
         http.Response.ContentType = "application/json";
         await document.CopyToAsync(http.Response.Body, http.RequestAborted);
     }
-
-    private static (int Status, string Detail) Explain(Exception error) => error switch
-    {
-        Problem problem => (problem.Status, problem.Message),
-        BadHttpRequestException bad => (bad.StatusCode, bad.Message),
-        ArgumentException => (400, error.Message.Split(" (Parameter")[0]),
-        PublishRefusedException => (403, $"{error.Message} It may still be delivered later, so repeat it with the same Idempotency-Key."),
-        PolicyException or SubscriptionRefusedException => (403, error.Message),
-        SharedChunkException => (409, "The receipt would also reveal other messages. Add the parameter neighbours to get it anyway."),
-        CursorGapException => (410, error.Message),
-        TooManyTopicsException => (429, error.Message),
-        ReplyTimeoutException => (504, error.Message),
-        OperationCanceledException => (504, $"The message was not certified in time. {RepeatAdvice}"),
-        BftException or IOException or ObjectDisposedException => (503, error.Message),
-        _ => (500, "Internal error. The gateway's log has the details."),
-    };
 
     private async Task RouteAsync(HttpContext http, string route, string? name, ProofRequest? proof)
     {
@@ -106,9 +87,9 @@ internal sealed class HttpApi(
             return;
         }
 
-        if (rights.CanChange && route is "topics" or "queues" && name is not null)
+        if (rights.CanChange && route is "topics" or "messages" or "queues" && name is not null)
         {
-            bool isPublishing = route is "topics" && HttpMethods.IsPost(http.Request.Method);
+            bool isPublishing = route is "topics" or "messages" && HttpMethods.IsPost(http.Request.Method);
             await rights.LearnAsync(user, new Topic(name), isPublishing, http.RequestAborted);
         }
 
@@ -117,11 +98,14 @@ internal sealed class HttpApi(
             ("GET", "openapi.json", null) => DescribeAsync(http),
             ("GET", "topics", { }) => events.ServeAsync(http, user, rights.Readable(name, user)),
             ("POST", "topics", { }) when rights.Writable(name, user) is var topic =>
-                CallAsync(http, (body, token) => PublishAsync(http, user, topic, body, token)),
+                CallAsync(http, (body, token) => publishing.PublishAsync(http, user, topic, body, token)),
+            ("POST", "messages", { }) when rights.Writable(name, user) is var topic =>
+                CallAsync(http, (body, token) => publishing.PublishManyAsync(http, user, topic, body, token)),
             ("POST", "cursors", { }) => CallAsync(http, (body, _) => events.CommitAsync(http, user, name, body)),
             ("DELETE", "cursors", { }) => events.DeleteAsync(http, user, name),
             ("POST", "queues", { }) => queues.FetchAsync(http, user, rights.WhollyReadable(name, user)),
             ("POST", "jobs", { }) => queues.EndAsync(http, user, name),
+            ("POST", "jobs", null) => CallAsync(http, (body, _) => queues.EndManyAsync(http, user, body)),
             ("POST", "mailboxes", { }) => CallAsync(http, (body, token) => mailboxes.SendAsync(http, user, name, body, token)),
             ("POST", "requests", { }) =>
                 CallAsync(http, (body, token) => mailboxes.RequestAsync(http, user, name, body, token), slackMs: 1000),
@@ -134,7 +118,7 @@ internal sealed class HttpApi(
             (_, "clients", null) => throw NotAllowed("GET, DELETE"),
             (_, "topics" or "proofs", { }) => throw NotAllowed("GET, POST"),
             (_, "cursors", { }) => throw NotAllowed("POST, DELETE"),
-            (_, "mailboxes" or "requests" or "inbox" or "queues" or "jobs", { }) or (_, "verify", null) =>
+            (_, "mailboxes" or "requests" or "inbox" or "queues" or "jobs" or "messages", { }) or (_, "verify" or "jobs", null) =>
                 throw NotAllowed("POST"),
             (_, "inbox" or "openapi.json", null) => throw NotAllowed("GET"),
             _ => throw new Problem(404, "There is no such route. GET /openapi.json lists them."),
@@ -154,67 +138,6 @@ internal sealed class HttpApi(
         await using (lifetime.Stopping.Register(() => limit.CancelAfter(HttpMethods.IsGet(http.Request.Method) ? TimeSpan.Zero : StopWait)))
         {
             await call(body, limit.Token);
-        }
-    }
-
-    private async Task PublishAsync(HttpContext http, User user, Topic topic, byte[] body, CancellationToken cancellationToken)
-    {
-        http.Request.Allow("subject", "key", "receipt", "retain", "ordered", "timeout");
-        (bool wantsReceipt, bool isRetained) = (http.Request.Flag("receipt"), http.Request.Flag("retain"));
-        Message message = http.Request.Message(body);
-        message = isRetained ? message with { Headers = [.. message.Headers!, new(Entry.RetainHeader, "1"u8.ToArray())] } : message;
-        message = new Envelope { Id = http.Request.Id(user), Time = writer.TimeFor(topic, message.Subject, isRetained) }.Wrap(message);
-        if (isRetained && !writer.MayRetain(new(topic, message)))
-        {
-            throw new Problem(429, RetainedStore.NoRoom);
-        }
-
-        bool wantsPosition = http.Request.Flag("ordered");
-        if (wantsPosition && await WhyNoPositionAsync(topic, cancellationToken) is { } reason)
-        {
-            throw new Problem(409, reason);
-        }
-
-        PublishedMessage published = await CertifyAsync(new(topic, message), wantsReceipt, cancellationToken);
-        MessagePosition at = published.MessagePosition;
-        PublishedAnswer answer = new(topic.Name, at.Stream.ToString(), at.Sequence.Value, at.Index, OrderPosition: null, Receipt: null);
-        OrderedBatch? placed = wantsPosition ? await WaitForPositionAsync(published.Batch, answer, cancellationToken) : null;
-        byte[]? receipt = wantsReceipt ? (placed?.ToReceipt(at.Index) ?? published.ToReceipt()).Encode() : null;
-        answer = answer with { OrderPosition = placed?.PositionOf(at.Index).ToString(), Receipt = receipt };
-        await http.AnswerAsync(answer, AnswerJson.Default.PublishedAnswer);
-    }
-
-    private async Task<PublishedMessage> CertifyAsync(Publication publication, bool wantsReceipt, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await writer.PublishAsync(publication, wantsReceipt, cancellationToken);
-        }
-        catch (OperationCanceledException) when (writer.WhyWaiting(publication.Topic) is { } cause)
-        {
-            throw new Problem(504, $"The message was not certified in time, because {cause}. {RepeatAdvice}");
-        }
-    }
-
-    /// <summary>The topic may have been ordered a moment ago.</summary>
-    private async Task<string?> WhyNoPositionAsync(Topic topic, CancellationToken cancellationToken)
-    {
-        await directory.TryLearnAsync(() => positions.WhyNot(topic) is null, cancellationToken);
-        return positions.WhyNot(topic);
-    }
-
-    private async Task<OrderedBatch> WaitForPositionAsync(CertifiedBatch batch, PublishedAnswer certified, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await positions.WaitAsync(batch, cancellationToken);
-        }
-        catch (OperationCanceledException)
-        {
-            throw new Problem(504, "The message is certified, but has no position yet. It gets one when the order goes on, so do not repeat it.")
-            {
-                Certified = certified,
-            };
         }
     }
 

@@ -13,7 +13,7 @@ internal sealed class HttpProtocol(
     public static void AddParts(IServiceCollection parts) => parts
         .AddSingleton<HttpServer>().AddSingleton<HttpApi>().AddSingleton<RequestGuard>().AddSingleton<RequestBodies>()
         .AddSingleton<TopicRights>().AddSingleton<EventStreams>().AddSingleton<EventIds>().AddSingleton<NamedCursors>()
-        .AddSingleton<Mailboxes>().AddSingleton<Queues>().AddSingleton<Proofs>().AddSingleton<ReceiptCheck>()
+        .AddSingleton<Mailboxes>().AddSingleton<Queues>().AddSingleton<Proofs>().AddSingleton<ReceiptCheck>().AddSingleton<PublishRoutes>()
         .AddSingleton<ClientRoutes>().AddSingleton<IClientSource>(run => run.GetRequiredService<NamedCursors>())
         .AddSingleton<OpenStreams>().AddSingleton<IClientSource>(run => run.GetRequiredService<OpenStreams>());
 

@@ -86,36 +86,32 @@ internal sealed class Queues(
             ? (first, second)
             : throw new Problem(404, "There is no such route. A job takes ack, nak, term and progress.");
         http.Request.Allow(action == "nak" ? ["delay", "reason"] : action == "term" ? ["reason"] : []);
-        (TimeSpan delay, string? reason) =
-            (http.Request.Time("delay", max: TimeSpan.FromDays(1), mayBeZero: true) ?? default, http.Request.Text("reason"));
-        Job job;
-        lock (_lock)
+        JobResult result = JobResult.Of(new ResultEntry(id, action, http.Request.Text("delay"), http.Request.Text("reason")));
+        Job job = TryTake(result, user) ?? throw new Problem(
+            410, "This delivery is over: it was ended, its time has passed, or the gateway has restarted. The job may come again.");
+        await result.ApplyAsync(job);
+        http.Response.StatusCode = StatusCodes.Status204NoContent;
+    }
+
+    /// <summary>Checks all results before it applies the first.</summary>
+    public async Task EndManyAsync(HttpContext http, User user, byte[] body)
+    {
+        http.Request.Allow();
+        List<JobResult> results = EntryLists.Read(body, EntryJson.Default.ResultEntry, (entry, _) => JobResult.Of(entry));
+        List<int> gone = [];
+        foreach ((int index, JobResult result) in results.Index())
         {
-            job = _leases.GetValueOrDefault(id) is { } lease && lease.User == user.Name ? lease.Job : throw new Problem(
-                410, "This delivery is over: it was ended, its time has passed, or the gateway has restarted. The job may come again.");
-            if (action != "progress")
+            if (TryTake(result, user) is { } job)
             {
-                Forget(id);
+                await result.ApplyAsync(job);
+            }
+            else
+            {
+                gone.Add(index);
             }
         }
 
-        switch (action)
-        {
-            case "ack":
-                await job.AckAsync(CancellationToken.None);
-                break;
-            case "nak":
-                await job.NakAsync(delay, reason ?? "The consumer gave the job back.");
-                break;
-            case "term":
-                await job.TermAsync(reason ?? "The consumer refused the job.");
-                break;
-            default:
-                job.ReportProgress();
-                break;
-        }
-
-        http.Response.StatusCode = StatusCodes.Status204NoContent;
+        await http.AnswerAsync(new ResultsAnswer(results.Count - gone.Count, gone), AnswerJson.Default.ResultsAnswer);
     }
 
     /// <summary>Leaves the groups that nobody uses, so that their other members get all jobs.</summary>
@@ -259,6 +255,25 @@ internal sealed class Queues(
         // The token is cancelled when the delivery's time is over, and when the member stops.
         job.CancellationToken.Register(() => Forget(id));
         return id;
+    }
+
+    /// <summary>Returns the job of a result, or null if its delivery is over or another user's.</summary>
+    private Job? TryTake(JobResult result, User user)
+    {
+        lock (_lock)
+        {
+            if (_leases.GetValueOrDefault(result.Id) is not { } lease || lease.User != user.Name)
+            {
+                return null;
+            }
+
+            if (result.EndsDelivery)
+            {
+                Forget(result.Id);
+            }
+
+            return lease.Job;
+        }
     }
 
     private void Forget(string id)

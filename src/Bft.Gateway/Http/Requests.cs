@@ -34,7 +34,10 @@ internal static class Requests
     };
 
     public static TimeSpan? Time(this HttpRequest request, string name, TimeSpan? max = null, bool mayBeZero = false) =>
-        request.Text(name) is not { } text ? null
+        TimeOf(request.Text(name), name, max, mayBeZero);
+
+    public static TimeSpan? TimeOf(string? text, string name, TimeSpan? max, bool mayBeZero) =>
+        text is null ? null
         : Quantity.Duration(text.Any(char.IsLetter) ? text : text + "s") is { } time
             && (time > TimeSpan.Zero || mayBeZero) && time <= (max ?? TimeMax) ? time
         : throw new Problem(400, $"The parameter '{name}' must be a duration such as 5s, {(mayBeZero ? "" : "above 0 ")}"
@@ -65,16 +68,21 @@ internal static class Requests
 
     public static TimeSpan Timeout(this HttpRequest request) => request.Time("timeout") ?? TimeSpan.FromSeconds(30);
 
-    public static string? Id(this HttpRequest request, User user)
+    public static string IdempotencyKey(this HttpRequest request) => request.Headers["Idempotency-Key"].ToString().Trim('"');
+
+    public static string? Id(this HttpRequest request, User user) => IdOf(user, request.IdempotencyKey(), "Idempotency-Key");
+
+    /// <summary>Returns the id of a message for which the user has chosen a text, which the error calls <paramref name="name"/>.</summary>
+    public static string? IdOf(User user, string? chosen, string name)
     {
-        if (user.IdFor(request.Headers["Idempotency-Key"].ToString().Trim('"')) is not { Length: > 0 } id)
+        if (user.IdFor(chosen) is not { Length: > 0 } id)
         {
             return null;
         }
 
         return Encoding.UTF8.GetByteCount(id) <= Envelope.IdBytesMax
             ? id
-            : throw new Problem(400, $"The Idempotency-Key is too long. With the user's name and a colon, it may have {Envelope.IdBytesMax} bytes.");
+            : throw new Problem(400, $"The {name} is too long. With the user's name and a colon, it may have {Envelope.IdBytesMax} bytes.");
     }
 
     public static Message Message(this HttpRequest request, byte[] body) => new(body)
@@ -86,6 +94,6 @@ internal static class Requests
             header => header.Value.Select(value => new MessageHeader(header.Key.ToLowerInvariant(), Encoding.UTF8.GetBytes(value ?? ""))))],
     };
 
-    private static bool IsKept(string header) => header.StartsWith("ce-", StringComparison.Ordinal)
+    public static bool IsKept(string header) => header.StartsWith("ce-", StringComparison.Ordinal)
         || header is Entry.ExchangeHeader or Entry.RoutingKeyHeader;
 }

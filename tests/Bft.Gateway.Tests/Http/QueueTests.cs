@@ -39,6 +39,31 @@ public sealed class QueueTests(GatewayCluster cluster)
     }
 
     [Fact]
+    public async Task Many_results_come_in_one_request_and_a_bad_one_stops_all()
+    {
+        await using LocalGateway gateway = await cluster.StartAsync();
+        string queue = $"/queues/{gateway.Name}?group=others&ackWait=10m&count=10";
+        await gateway.PublishAsOtherAsync(Of("", "done"), Of("", "again"), Of("", "slow"));
+        Dictionary<string, string> ids = [];
+        while (ids.Count < 3)
+        {
+            Array.ForEach(await FetchAsync(gateway, queue), job => ids.Add(Text(job, "payload"), Text(job, "job")));
+        }
+
+        string ack = $$"""{"job": "{{ids["done"]}}", "action": "ack"}""";
+        (HttpStatusCode status, JsonElement bad) = await gateway.PostJsonAsync("/jobs", $$"""[{{ack}}, {"job": "x", "action": "ack", "delay": "1s"}]""");
+        Assert.Equal((HttpStatusCode.BadRequest, 1, 0), (status, bad.GetProperty("entry").GetInt32(), bad.GetProperty("accepted").GetInt32()));
+
+        (_, JsonElement answer) = await gateway.PostJsonAsync("/jobs", $$"""
+            [{{ack}}, {"job": "unknown", "action": "ack"}, {"job": "{{ids["again"]}}", "action": "nak", "delay": "10ms"}, {{ack}},
+             {"job": "{{ids["slow"]}}", "action": "progress"}]
+            """);
+        Assert.Equal("""{"accepted":3,"gone":[1,3]}""", answer.GetRawText());
+        Assert.Equal("again", Text(Assert.Single(await FetchAsync(gateway, queue)), "payload"));
+        Assert.Equal(HttpStatusCode.NoContent, await gateway.PostAsync($"/jobs/{ids["slow"]}/ack"));
+    }
+
+    [Fact]
     public async Task A_job_comes_again_after_its_time_and_a_queue_makes_room_only_when_it_is_idle()
     {
         await using LocalGateway gateway = await cluster.StartAsync(

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using System.Text;
+using System.Text.Json;
 using System.Text.RegularExpressions;
 using Bft.Client;
 using Bft.Configuration;
@@ -134,6 +135,14 @@ internal sealed class LocalGateway(BftTestCluster cluster, string name, Func<Gat
         using StringContent content = new(body);
         using HttpResponseMessage answer = await Http.PostAsync(path, content);
         return answer.StatusCode;
+    }
+
+    public async Task<(HttpStatusCode Status, JsonElement Answer)> PostJsonAsync(string path, string body, string? idempotencyKey = null)
+    {
+        using HttpRequestMessage request = new(HttpMethod.Post, path) { Content = new StringContent(body) };
+        request.Headers.TryAddWithoutValidation("Idempotency-Key", idempotencyKey);
+        using HttpResponseMessage answer = await Http.SendAsync(request);
+        return (answer.StatusCode, JsonElement.Parse(await answer.Content.ReadAsStringAsync()));
     }
 
     public Task<RawMqtt> ConnectAsync(string id, bool isDurable = false, Action<MqttConnectPacket>? change = null) =>
