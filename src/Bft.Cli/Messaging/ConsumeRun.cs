@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Diagnostics;
 using Bft.Cli.Clusters;
 using Bft.Cli.Output;
 using Bft.Client;
@@ -10,6 +11,9 @@ namespace Bft.Cli.Messaging;
 /// <summary>Handles the jobs of `bft consume`: prints each, or passes it to the command.</summary>
 internal sealed class ConsumeRun(Session session, ConsumeOptions options, string? exec, TimeSpan drain, MessagePrinter printer)
 {
+    /// <summary>So many printed jobs share one flush of a file.</summary>
+    private const int JobsPerFlushMax = 256;
+
     private readonly Lock _reporting = new();
     private readonly HashSet<MessagePosition> _failed = []; // under _reporting; bound: --count, and the dead letters meanwhile
     private long _acknowledged;
@@ -41,18 +45,75 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
                     job, reason, options.DeadLetterTopic ?? $"dead/{connection.Cluster.GroupNamed(options.Group!, connection.Client.Identity)}");
             },
         };
-        await idleTimeout.ExplainingAsync(
-            bus.ConsumeAsync(topic.Name, (job, _) => WorkAsync(job, idleTimeout, ended), consuming, ended.Token),
-            () => $"Acknowledged {Counted.Messages(_acknowledged)} so far.");
+        Task working = exec is null
+            ? Task.Run(() => PrintJobsAsync(bus, topic, consuming, idleTimeout))
+            : bus.ConsumeAsync(topic.Name, (job, _) => WorkAsync(exec, job, idleTimeout, ended), consuming, ended.Token);
+        await idleTimeout.ExplainingAsync(working, () => $"Acknowledged {Counted.Messages(_acknowledged)} so far.");
         CommandException.ThrowIf(_failed.Count > 0, $"{Counted.Jobs(_failed.Count)} failed.", ExitCode.WorkFailed);
     }
 
-    private async Task WorkAsync(Job job, IdleTimeout idleTimeout, CancellationTokenSource ended)
+    private async Task PrintJobsAsync(MessageBus bus, Topic topic, ConsumeOptions consuming, IdleTimeout idleTimeout)
+    {
+        await using Consumer consumer = await bus.OpenConsumerAsync(topic.Name, consuming, idleTimeout.Token);
+
+        // A pipe's reader may take more than it handles, so it gets one job at a time. A failed write counts against all its
+        // jobs, so a file gets many only after it has taken some.
+        int countMax = StandardOutput.IsFile ? JobsPerFlushMax : 1;
+        long left = consuming.StopAfter ?? long.MaxValue;
+        for (int count = 1; left > 0; count = Math.Min(2 * count, countMax))
+        {
+            IReadOnlyList<Job> jobs = await consumer.FetchAsync((int)Math.Min(count, left), idleTimeout.Token);
+            left -= jobs.Count;
+            Interlocked.Increment(ref _busy);
+            for (int done = 0; done < jobs.Count;)
+            {
+                Job[] small = [.. jobs.Skip(done).TakeWhile(job => job is { IsLarge: false, Error: null })];
+                Job[] together = small is [] ? [jobs[done]] : small;
+                await PrintAsync(together);
+                done += together.Length;
+            }
+
+            idleTimeout.OnProgress();
+            Interlocked.Decrement(ref _busy);
+        }
+    }
+
+    /// <summary>Prints and acknowledges some small jobs, or one of another kind.</summary>
+    private async Task PrintAsync(Job[] jobs)
+    {
+        if (jobs is [{ Error: { } error } unreadable])
+        {
+            await unreadable.TermAsync(error.Description);
+            return;
+        }
+
+        lock (_reporting)
+        {
+            if (jobs is [var only])
+            {
+                printer.Print("job", only);
+            }
+            else
+            {
+                printer.PrintAll("job", jobs);
+            }
+        }
+
+        foreach (Job job in jobs)
+        {
+            using Activity? span = job.StartProcessing();
+            await job.AckAsync(CancellationToken.None);
+        }
+
+        Interlocked.Add(ref _acknowledged, jobs.Length);
+    }
+
+    private async Task WorkAsync(string command, Job job, IdleTimeout idleTimeout, CancellationTokenSource ended)
     {
         try
         {
             Interlocked.Increment(ref _busy);
-            await HandleAsync(job, job.CancellationToken);
+            await HandleAsync(command, job, job.CancellationToken);
             idleTimeout.OnProgress();
             Interlocked.Decrement(ref _busy);
         }
@@ -64,32 +125,17 @@ internal sealed class ConsumeRun(Session session, ConsumeOptions options, string
         }
     }
 
-    private async Task HandleAsync(Job job, CancellationToken cancellationToken)
+    private async Task HandleAsync(string command, Job job, CancellationToken cancellationToken)
     {
-        string? failure = null;
-        if (exec is null)
-        {
-            lock (_reporting)
-            {
-                printer.Print("job", job);
-            }
-        }
-        else
-        {
-            failure = await RunCommandAsync(exec, job, cancellationToken);
-        }
-
+        string? failure = await RunCommandAsync(command, job, cancellationToken);
         TimeSpan delay = options.RetryDelayAfter(job.DeliveryCount);
         await (failure is null ? job.AckAsync(CancellationToken.None) : job.NakAsync(delay, failure));
         Interlocked.Add(ref _acknowledged, failure is null ? 1 : 0);
-        if (exec is not null)
-        {
-            double? retry = failure is not null && job.DeliveryCount < options.MaxDeliver ? Math.Round(delay.TotalSeconds, 3) : null;
-            string again = retry is null ? "" : FormattableString.Invariant($", and it comes again in {retry} s");
-            Report(
-                failure is null ? "acked" : "failed", job.Position, job.DeliveryCount, failure,
-                $"Delivery {job.DeliveryCount} of the job {NameOf(job)} failed{again}.", retry);
-        }
+        double? retry = failure is not null && job.DeliveryCount < options.MaxDeliver ? Math.Round(delay.TotalSeconds, 3) : null;
+        string again = retry is null ? "" : FormattableString.Invariant($", and it comes again in {retry} s");
+        Report(
+            failure is null ? "acked" : "failed", job.Position, job.DeliveryCount, failure,
+            $"Delivery {job.DeliveryCount} of the job {NameOf(job)} failed{again}.", retry);
     }
 
     /// <summary>`bft subscribe --from` takes this form.</summary>

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using Bft.Cli.Files;
 using Bft.Cli.Output;
@@ -40,24 +41,30 @@ internal sealed class MessagePrinter(MessageFormat format, bool isDurable, Cance
         {
             LargeOutput.WriteJson(_output, Json(kind, message), message);
         }
+        else if (format == MessageFormat.Raw && message is { IsLarge: true, Error: null } && !_output.IsTerminal)
+        {
+            ((IRecordOutput)_output).WritePieces(Contents.PiecesOf(message), message.Length);
+        }
         else if (format == MessageFormat.Raw && message.Error is { } error)
         {
             Session.Warn($"Left out a message from {SenderOf(message)}. {error.Description}");
         }
-        else if (format == MessageFormat.Raw && message.IsLarge && !_output.IsTerminal)
-        {
-            ((IRecordOutput)_output).WritePieces(Contents.PiecesOf(message), message.Length);
-        }
         else
         {
-            _output.Write(format switch
-            {
-                MessageFormat.Json => Json(kind, message),
-                MessageFormat.Raw when !_output.IsTerminal => message.Payload.Span,
-                MessageFormat.Raw when !message.IsLarge => Encoding.UTF8.GetBytes(PayloadText.WithLineEnds(message.Payload.Span).TrimEnd('\n') + "\n"),
-                _ => Encoding.UTF8.GetBytes($"{SenderOf(message)}  {(ShowsKeys ? PayloadText.AsLine(message.Key.Span) + "  " : "")}{Contents.LineOf(message)}\n"),
-            });
+            _output.Write(RecordOf(kind, message));
         }
+    }
+
+    /// <summary>Prints messages with one write, so that they share a flush. None may be large or have an error.</summary>
+    public void PrintAll(string kind, IEnumerable<ReceivedMessage> messages)
+    {
+        ArrayBufferWriter<byte> records = new();
+        foreach (ReceivedMessage message in messages)
+        {
+            records.Write(RecordOf(kind, message));
+        }
+
+        _output.Write(records.WrittenSpan);
     }
 
     public void Dispose() => _output.Dispose();
@@ -81,4 +88,12 @@ internal sealed class MessagePrinter(MessageFormat format, bool isDurable, Cance
             Content: new ContentJson(message)));
         return line.ToArray();
     }
+
+    private ReadOnlySpan<byte> RecordOf(string kind, ReceivedMessage message) => format switch
+    {
+        MessageFormat.Json => Json(kind, message),
+        MessageFormat.Raw when !_output.IsTerminal => message.Payload.Span,
+        MessageFormat.Raw when !message.IsLarge => Encoding.UTF8.GetBytes(PayloadText.WithLineEnds(message.Payload.Span).TrimEnd('\n') + "\n"),
+        _ => Encoding.UTF8.GetBytes($"{SenderOf(message)}  {(ShowsKeys ? PayloadText.AsLine(message.Key.Span) + "  " : "")}{Contents.LineOf(message)}\n"),
+    };
 }

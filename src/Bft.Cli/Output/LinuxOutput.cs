@@ -23,6 +23,8 @@ internal static partial class LinuxOutput
 
     public static bool IsUnread => HasError(Descriptor);
 
+    public static bool IsFile => Seek(Descriptor, 0, FromHere) >= 0;
+
     public static bool HasError(int descriptor)
     {
         Poll poll = new() { Descriptor = descriptor };

@@ -25,6 +25,9 @@ internal sealed class StandardOutput : SequentialStream
     /// <remarks>The portable implementation cannot ask, and finds out at its next write.</remarks>
     public static bool IsUnread => StandardDescriptors.HasOutput && Platform.UsesLinuxCalls && LinuxOutput.IsUnread;
 
+    /// <summary>Whether it is known to be a file, and so no pipe, socket or terminal.</summary>
+    public static bool IsFile => StandardDescriptors.HasOutput && Platform.UsesLinuxCalls && LinuxOutput.IsFile;
+
     public static StandardOutput Open() => new();
 
     /// <summary>Makes the error for a failed write, from the words of <see cref="FileProblem"/>.</summary>

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using Bft.Cli.Tests.Support;
 
 namespace Bft.Cli.Tests.Subscribing;
@@ -68,6 +69,23 @@ public sealed class SubscribeTests(RunningCluster running)
         Assert.True(traced.ExitCode == 0, traced.ToString());
         Assert.Contains($"{name}>", traced.Error, StringComparison.Ordinal);
         Assert.Contains($"{_cluster.Root}>", traced.Error, StringComparison.Ordinal);
+    }
+
+    [StraceFact]
+    public async Task A_worker_flushes_its_file_once_for_many_jobs_and_takes_no_more_than_its_count()
+    {
+        string[] lines = [.. Enumerable.Range(0, 2000).Select(number => $"job {number}")];
+        await File.WriteAllLinesAsync(_cluster["backlog"], lines);
+        await _cluster.OkAsync("publish", "backlog", "--lines", _cluster["backlog"]);
+
+        BftResult traced = await BftProcess.ShellAsync(
+            $"strace -f --seccomp-bpf -y -e trace=fsync $BFT consume backlog --count 1999 --raw --cluster {_cluster.Yaml} > {_cluster["worked"]}");
+
+        Assert.True(traced.ExitCode == 0, traced.ToString());
+        Assert.InRange(traced.Error.Split("worked>").Length - 1, 1, 500);
+        Assert.Equal(lines[..^1], await File.ReadAllLinesAsync(_cluster["worked"]));
+        JsonElement last = (await _cluster.OkAsync("consume", "backlog", "--count", "1", "--json")).Events[0];
+        Assert.Equal(("job 1999\n", 1), (last.GetProperty("payload").GetString(), last.GetProperty("deliveries").GetInt32()));
     }
 
     [StraceFact]
