@@ -26,6 +26,18 @@ public sealed class BenchRunTests : IBenchOutput
 
     [Fact]
     [Trait("Category", "Long")]
+    public async Task Each_feature_is_measured_through_each_interface_and_the_costliest_comes_first()
+    {
+        await BenchRun.RunAsync(Options("features") with { Sizes = [100], Rounds = 1, Time = TimeSpan.FromMilliseconds(100) }, this, _deadline.Token);
+
+        Assert.Equal(BenchRun.Features.Order(), _cases.Select(one => one.Name.Split(',')[0]).Distinct().Order());
+        Assert.All(_cases, one => Assert.True(Of(one, "cpuMicroseconds") > 0 && Of(one, "messagesPerSecond") > 0, one.Name));
+        Assert.Equal(_cases.OrderByDescending(one => Of(one, "timesLibrary")), _cases);
+        Assert.Equal(1, Of(_cases.Single(one => one.Name == "jobs, library, 100 B, in bulk"), "timesLibrary"));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
     public async Task Throughput_says_what_went_through_and_what_it_cost()
     {
         await BenchRun.RunAsync(Options("throughput"), this, _deadline.Token);

@@ -89,6 +89,13 @@ internal static class BenchCommand
         DefaultValueFactory = _ => [.. BenchRun.Faults],
     };
 
+    private static readonly Option<string[]> Feature = new("--feature")
+    {
+        HelpName = "FEATURE",
+        AllowMultipleArgumentsPerToken = true,
+        Description = $"For features: what to measure ({string.Join(", ", BenchRun.Features)}). The default is all.",
+    };
+
     private static readonly Option<int> Streams = new("--streams")
     {
         HelpName = "N",
@@ -163,8 +170,13 @@ internal static class BenchCommand
         Options.Demand(RoundTrip, value => (value ?? []).All(time => time is >= 1 and <= 1000), "--round-trip must be from 1 to 1,000.");
         Workloads.AcceptOnlyFromAmong([.. BenchRun.Workloads]);
         Fault.AcceptOnlyFromAmong([.. BenchRun.Faults]);
+        Feature.AcceptOnlyFromAmong([.. BenchRun.Features]);
         Payload.AcceptOnlyFromAmong("random", "json");
-        Subcommand command = new("bench", BenchLauncher.BenchDescription, Measurement.Running(RunAsync)) { Workloads, Peers, BftSmart, Size, Seconds, WarmUp, Rate, Load, Rounds, Fault, Count, Streams, Witnesses, Seed, Payload, Compress, RoundTrip, Verbose, Compare };
+        Subcommand command = new("bench", BenchLauncher.BenchDescription, Measurement.Running(RunAsync))
+        {
+            Workloads, Peers, BftSmart, Size, Seconds, WarmUp, Rate, Load, Rounds, Fault, Feature, Count, Streams, Witnesses, Seed, Payload,
+            Compress, RoundTrip, Verbose, Compare,
+        };
         Options.Demand(
             command,
             result => !result.GetValue(Peers) || result.GetValue(Workloads)!.All(workload => BenchRun.WorkloadsOfPeers.Contains(workload, StringComparer.Ordinal)),
@@ -182,6 +194,7 @@ internal static class BenchCommand
               bft bench latency --load 0                            send one message at a time
               bft bench faulty --fault dead --rounds 5 --json
               bft bench catchup
+              bft bench features --feature publishing jobs --size 100
               bft bench --peers                                     compare with NATS and RabbitMQ (about half an hour)
               bft bench --peers --bft-smart build/install/library   also compare with BFT-SMaRt
               bft bench queues --peers                              compare a work queue with RabbitMQ's
@@ -206,6 +219,7 @@ internal static class BenchCommand
               gateway       MQTT at QoS 1 beside the library, and the gateway's memory with --count subscribers
               amqp          persistent messages through a gateway's queue, with confirms and acks, at 100 B and 1 KiB
               order         the highest rate and a lone message's latency with four orderers, in turn with a plain topic
+              features      the processor time of each feature through each interface, as a multiple of the library's
               messaging     work queues, encryption, requests and subjects beside plain publishing
               queues        the rate of 1, 100 and 1,000 workers, and the time that three need for jobs of very uneven length
 
@@ -300,6 +314,7 @@ internal static class BenchCommand
             Loads = session.Get(Load),
             Rounds = hasPeers && !session.Has(Rounds) ? 3 : session.Get(Rounds),
             Faults = session.Get(Fault),
+            Features = session.Has(Feature) ? session.Get(Feature) : BenchRun.Features,
             Counts = session.Get(Count) ?? [],
             Streams = session.Get(Streams),
             Seed = session.Get(Seed),

@@ -93,7 +93,7 @@ internal sealed class BenchView : IBenchOutput
         _shownCases = _cases.Count;
         foreach (IGrouping<string, BenchCase> workload in unshown.GroupBy(one => one.Workload, StringComparer.Ordinal))
         {
-            Screen.Out.Write(TableOf(workload.Key, [.. workload]));
+            Screen.Out.Write(workload.Key == FeaturesWorkload.Name ? RowsOf([.. workload]) : TableOf(workload.Key, [.. workload]));
             Screen.Out.WriteLine();
         }
     }
@@ -110,6 +110,24 @@ internal sealed class BenchView : IBenchOutput
         foreach (Figure figure in cases.SelectMany(one => one.Figures).DistinctBy(figure => figure.Name, StringComparer.Ordinal))
         {
             table.AddRow([figure.Label, .. cases.Select(one => TextOf(one, figure.Name))]);
+        }
+
+        return table;
+    }
+
+    /// <summary>For many cases with the same few figures.</summary>
+    private static Table RowsOf(BenchCase[] cases)
+    {
+        Table table = new() { Border = TableBorder.Simple };
+        table.AddColumn(new TableColumn(Markup.Escape(cases[0].Workload)));
+        foreach (Figure figure in cases[0].Figures)
+        {
+            table.AddColumn(new TableColumn(Markup.Escape(figure.Label)).RightAligned());
+        }
+
+        foreach (BenchCase one in cases)
+        {
+            table.AddRow([Markup.Escape(one.Name), .. one.Figures.Select(figure => TextOf(one, figure.Name))]);
         }
 
         return table;

@@ -23,6 +23,8 @@ internal sealed class MqttLoadClient(Payloads payloads) : IDisposable
 
     public static Protocol.Model.Topic Topic { get; } = new(Name);
 
+    public long Sent => _sent;
+
     public long Acked { get; private set; }
 
     public async Task ConnectAsync(int port, bool subscribes, CancellationToken cancellationToken)
@@ -69,6 +71,18 @@ internal sealed class MqttLoadClient(Payloads payloads) : IDisposable
         byte[] payload = new byte[payloads.Size];
         payloads.Write(number, payload);
         return ExpectAsync(_formatter.Encode(new MqttPublishPacket { Topic = Name, PayloadSegment = payload }).ToArray(), cancellationToken);
+    }
+
+    /// <summary>Waits until a subscriber has so many messages with this payload.</summary>
+    public async Task ReceiveAllAsync(byte[] payload, int count, CancellationToken cancellationToken)
+    {
+        byte[] packet = _formatter.Encode(new MqttPublishPacket { Topic = Name, PayloadSegment = payload }).ToArray();
+        int each = Math.Clamp(Window * 16 / packet.Length, 1, count);
+        byte[] packets = [.. Enumerable.Repeat(packet, each).SelectMany(bytes => bytes)];
+        for (; count > 0; count -= each)
+        {
+            await ExpectAsync(count >= each ? packets : packets[..(count * packet.Length)], cancellationToken);
+        }
     }
 
     public async Task DrainAsync(CancellationToken cancellationToken)

@@ -1,4 +1,5 @@
 using Bft.Bench.Faults;
+using Bft.Bench.Features;
 using Bft.Bench.Load;
 using Bft.Bench.Results;
 
@@ -29,6 +30,7 @@ public static class BenchRun
         (GatewayWorkload.Name, GatewayWorkload.RunAsync),
         (AmqpWorkload.Name, AmqpWorkload.RunAsync),
         (OrderWorkload.Name, OrderWorkload.RunAsync),
+        (FeaturesWorkload.Name, FeaturesWorkload.RunAsync),
     ];
 
     public static IReadOnlyList<string> Workloads { get; } = [.. All.Select(workload => workload.Name)];
@@ -38,6 +40,8 @@ public static class BenchRun
         [PeersWorkload.Throughput, PeersWorkload.Latency, QueuesWorkload.Name, GatewayWorkload.Name, AmqpWorkload.Name];
 
     public static IReadOnlyList<string> Faults { get; } = [.. Fault.All.Select(fault => fault.Name)];
+
+    public static IReadOnlyList<string> Features { get; } = [.. Feature.All.Select(feature => feature.Name)];
 
     /// <exception cref="LoadFailedException">The cluster lost, doubled or changed a message, or came to a halt.</exception>
     public static async Task RunAsync(BenchOptions options, IBenchOutput output, CancellationToken cancellationToken)
