@@ -9,31 +9,27 @@ internal sealed class NamedCursors(TopicSet feeds, StateStore state, Limits limi
 
     private const string IdPrefix = "cursor/";
 
-    private readonly Dictionary<(string User, string Name), Cursor> _cursors = []; // bound: the limit on cursors
-    private readonly Dictionary<(string User, string Name), DateTimeOffset?> _usedAt = []; // bound: the same
+    private readonly Dictionary<(string User, string Name), Kept> _cursors = []; // bound: the limit on cursors
 
     public IEnumerable<(string Id, Func<ClientRow> Describe)> Clients =>
         _cursors.Keys.Select(key => (IdOf(key), (Func<ClientRow>)(() => RowOf(key))));
 
-    public void Load() => state.Load(Kind, (_, saved) =>
-    {
-        _cursors[(saved.User, saved.Name)] = Cursors.Parse(saved.Cursor);
-        _usedAt[(saved.User, saved.Name)] = saved.UsedAt;
-    });
+    public void Load() =>
+        state.Load(Kind, (_, saved) => _cursors[(saved.User, saved.Name)] = new Kept(Cursors.Parse(saved.Cursor), saved.UsedAt));
 
-    public Cursor? Find(User user, string name) => _cursors.GetValueOrDefault((user.Name, name));
+    public Cursor? Find(User user, string name) => _cursors.GetValueOrDefault((user.Name, name))?.Cursor;
 
     /// <summary>Creates a cursor or moves it forward, to the position that a function chooses from its present one.</summary>
     public Task CommitAsync(User user, string name, Func<Cursor?, Cursor> choose)
     {
         Cursor? old = Find(user, name);
-        Cursor position = name.Length is 0 or > Limits.NameLength ? throw new Problem(400, "A cursor's name must have 1 to 255 characters.")
-            : old is null && _cursors.Count >= limits.Cursors
-                ? throw new Problem(429, $"The gateway has {_cursors.Count} cursors. Delete some, or raise --limit cursors.")
-            : old is null && !state.HasRoom ? throw new Problem(429, StateStore.NoRoom)
-            : choose(old?.Copy());
-        _usedAt[(user.Name, name)] = time.GetUtcNow();
-        Set(user.Name, name, old?.Raise(position) ?? position.Copy());
+        if (old is null)
+        {
+            RequireRoomFor(name);
+        }
+
+        Cursor position = choose(old?.Copy());
+        Set(user.Name, name, new Kept(old?.Raise(position) ?? position.Copy(), time.GetUtcNow()));
         return state.SaveAsync();
     }
 
@@ -45,16 +41,16 @@ internal sealed class NamedCursors(TopicSet feeds, StateStore state, Limits limi
 
     public void OnPurged(Cursor kept)
     {
-        foreach (((string user, string name), Cursor cursor) in _cursors.Where(one => one.Value.Topic == kept.Topic).ToArray())
+        foreach (((string user, string name), Kept saved) in _cursors.Where(one => one.Value.Cursor.Topic == kept.Topic).ToArray())
         {
-            cursor.KeepOnly(kept);
-            Set(user, name, cursor);
+            saved.Cursor.KeepOnly(kept);
+            Set(user, name, saved);
         }
     }
 
     public void AddNeeds(TopicNeeds needs)
     {
-        foreach (Cursor cursor in _cursors.Values.Where(cursor => cursor.Topic == needs.From.Topic))
+        foreach (Cursor cursor in _cursors.Values.Select(kept => kept.Cursor).Where(cursor => cursor.Topic == needs.From.Topic))
         {
             needs.AddFrom(cursor);
         }
@@ -63,7 +59,7 @@ internal sealed class NamedCursors(TopicSet feeds, StateStore state, Limits limi
     public void DeleteRemoved()
     {
         foreach (((string user, string name), _) in
-            _cursors.Where(one => one.Value.Positions.Count == 0 && feeds.IsRemoved(one.Value.Topic)).ToArray())
+            _cursors.Where(one => one.Value.Cursor.Positions.Count == 0 && feeds.IsRemoved(one.Value.Cursor.Topic)).ToArray())
         {
             TryDelete(user, name);
         }
@@ -73,9 +69,9 @@ internal sealed class NamedCursors(TopicSet feeds, StateStore state, Limits limi
 
     private ClientRow RowOf((string User, string Name) key)
     {
-        Cursor cursor = _cursors[key];
+        (Cursor cursor, DateTimeOffset? usedAt) = _cursors[key];
         bool isBehind = feeds.Find(cursor.Topic) is not { } feed || !cursor.Covers(feed.Head);
-        return new ClientRow(IdOf(key), key.User, Address: null, _usedAt[key], Readers: 1, QueuedMessages: 0, isBehind ? [cursor.Topic.Name] : []);
+        return new ClientRow(IdOf(key), key.User, Address: null, usedAt, Readers: 1, QueuedMessages: 0, isBehind ? [cursor.Topic.Name] : []);
     }
 
     private bool TryDelete(string user, string name)
@@ -85,13 +81,35 @@ internal sealed class NamedCursors(TopicSet feeds, StateStore state, Limits limi
             return false;
         }
 
-        _usedAt.Remove((user, name));
         state.Delete(Kind, $"{user}:{name}");
         return true;
     }
 
-    private void Set(string user, string name, Cursor cursor) =>
-        state.Put(Kind, $"{user}:{name}", new Saved(user, name, (_cursors[(user, name)] = cursor).Encode()) { UsedAt = _usedAt[(user, name)] });
+    private void RequireRoomFor(string name)
+    {
+        if (name.Length is 0 or > Limits.NameLength)
+        {
+            throw new Problem(400, "A cursor's name must have 1 to 255 characters.");
+        }
+
+        if (_cursors.Count >= limits.Cursors)
+        {
+            throw new Problem(429, $"The gateway has {_cursors.Count} cursors. Delete some, or raise --limit cursors.");
+        }
+
+        if (!state.HasRoom)
+        {
+            throw new Problem(429, StateStore.NoRoom);
+        }
+    }
+
+    private void Set(string user, string name, Kept kept)
+    {
+        _cursors[(user, name)] = kept;
+        state.Put(Kind, $"{user}:{name}", new Saved(user, name, kept.Cursor.Encode()) { UsedAt = kept.UsedAt });
+    }
+
+    private sealed record Kept(Cursor Cursor, DateTimeOffset? UsedAt);
 
     internal sealed record Saved(string User, string Name, byte[] Cursor)
     {
