@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json;
-using Bft.Bench.Peers;
 using Bft.Bench.Queues;
 using Bft.Bench.Running;
 using Bft.Messaging;

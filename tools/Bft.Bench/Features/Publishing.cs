@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json;
 using Bft.Bench.Load;
-using Bft.Bench.Peers;
 using Bft.Bench.Queues;
 using Bft.Bench.Running;
 using Bft.Client;

@@ -174,7 +174,7 @@ internal sealed class GroupHistory : IRecordSink
         await using (topic.ConfigureAwait(false))
         {
             bool isSnapshot = record.Snapshot is not null;
-            byte[][] parts = [.. isSnapshot ? Log.EncodeWatermarks() : [], .. RecordCodec.Encode(record, topic.PayloadBytesMax)];
+            byte[][] parts = [.. isSnapshot ? Log.EncodeWatermarks(_retention) : [], .. RecordCodec.Encode(record, topic.PayloadBytesMax)];
             OutgoingRecord outgoing = new(parts, isSnapshot, Term: new TermHeader(0, Log.HighestTerm));
             await topic.StoreAsync(outgoing, cancellationToken).ConfigureAwait(false);
         }

@@ -59,8 +59,24 @@ internal sealed class GroupLog
     public Watermark? WatermarkOf(string subject) =>
         _topics.GetValueOrDefault(subject) is { Watermark: { } last } topic && last.CoversOpenJob(topic.Progress) ? last : null;
 
-    /// <summary>Returns the messages that must come before a snapshot.</summary>
-    public IEnumerable<byte[]> EncodeWatermarks() => _topics.Keys.Select(WatermarkOf).OfType<Watermark>().Select(one => one.Encode());
+    /// <summary>Returns the messages that come before a snapshot. They take so little of the retention that they push out no progress.</summary>
+    public List<byte[]> EncodeWatermarks(GroupRetention retention)
+    {
+        List<byte[]> messages = [];
+        long room = retention.Bytes / 8 ?? long.MaxValue;
+        foreach (byte[] message in _topics.Keys.Select(WatermarkOf).OfType<Watermark>().Select(watermark => watermark.Encode()))
+        {
+            room -= message.Length;
+            if (room < 0)
+            {
+                break;
+            }
+
+            messages.Add(message);
+        }
+
+        return messages;
+    }
 
     /// <summary>Returns the <see cref="SubjectClaim"/> of the records about a topic since its last reset, or null.</summary>
     public string? ClaimIn(string subject) =>

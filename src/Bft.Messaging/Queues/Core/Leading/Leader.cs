@@ -534,7 +534,7 @@ internal sealed class Leader : IProgressListener
 
         if (isSnapshot)
         {
-            parts = [.. _log.EncodeWatermarks(), .. parts];
+            parts = [.. _log.EncodeWatermarks(_settings.Retention), .. parts];
         }
 
         if (!isLeaving && (IsRosterDue() || (isSnapshot && Workers.Count > 1)))
