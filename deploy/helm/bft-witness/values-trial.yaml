@@ -25,7 +25,7 @@ gateway:
   root: misc
   vhosts: [{name: /, topic: amqp}]
   # The user that `kubectl port-forward` connects as depends on the node's runtime.
-  extraArgs: [--allow-any-local-user]
+  allowAnyLocalUser: true
   persistence:
     size: 1Gi
   resources:

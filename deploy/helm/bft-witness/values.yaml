@@ -123,9 +123,10 @@ gateway:
   allowOrigins: []
   # The names of a Secret with tls.crt and tls.key, and of one with users.yaml. With both, the gateway gets a Service.
   # With neither, it listens on its pod's loopback, where only `kubectl port-forward` reaches it. If that does not
-  # connect as root, add --allow-any-local-user to extraArgs, which also admits the pod's other containers.
+  # connect as root, set allowAnyLocalUser, which also admits the pod's other containers.
   tlsSecret: ""
   usersSecret: ""
+  allowAnyLocalUser: false
   service:
     type: ClusterIP
     mqttPort: 8883

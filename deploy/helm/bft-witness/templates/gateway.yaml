@@ -84,6 +84,8 @@ spec:
             - --tls-cert=/etc/bft/keys/tls.crt
             - --tls-key=/etc/bft/keys/tls.key
             - --users=/etc/bft/keys/users.yaml
+            {{- else if $gateway.allowAnyLocalUser }}
+            - --allow-any-local-user
             {{- end }}
             {{- range $gateway.extraArgs }}
             - {{ quote . }}
