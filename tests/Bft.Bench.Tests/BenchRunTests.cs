@@ -28,6 +28,8 @@ public sealed class BenchRunTests : IBenchOutput
     [Trait("Category", "Long")]
     public async Task Each_feature_is_measured_through_each_interface_and_the_costliest_comes_first()
     {
+        _deadline.CancelAfter(TimeSpan.FromMinutes(30)); // It starts twelve clusters.
+
         await BenchRun.RunAsync(Options("features") with { Sizes = [100], Rounds = 1, Time = TimeSpan.FromMilliseconds(100) }, this, _deadline.Token);
 
         Assert.Equal(BenchRun.Features.Order(), _cases.Select(one => one.Name.Split(',')[0]).Distinct().Order());
