@@ -27,4 +27,7 @@ internal sealed record Feature(string Name, params Use[] Uses)
     ];
 
     public bool IsOrdered { get; init; }
+
+    /// <summary>The most messages of a bulk run.</summary>
+    public int CountMax { get; init; } = 256_000;
 }

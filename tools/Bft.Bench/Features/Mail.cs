@@ -7,25 +7,37 @@ namespace Bft.Bench.Features;
 /// <summary>Sends mail and requests to a client of the library, and reads mail from one.</summary>
 internal static class Mail
 {
+    /// <summary>Each call waits for its certificate, so more would take minutes to send.</summary>
+    private const int CountMax = 4000;
+
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
 
     public static Feature Requests { get; } = new(
         "requests",
         Served("library", (stage, line) => stage.Sender.RequestAsync(Stage.RecipientName, new Message(line), Timeout, null, stage.Token)),
         Served("command", (stage, _) => stage.RunAsync(["request", Stage.RecipientName, "--file", stage.PathOf("lines")])) with { HasBulk = false },
-        Served("HTTP", (stage, line) => stage.PostAsync($"requests/{Stage.RecipientName}", line)));
+        Served("HTTP", (stage, line) => stage.PostAsync($"requests/{Stage.RecipientName}", line)))
+    {
+        CountMax = CountMax,
+    };
 
     public static Feature Sending { get; } = new(
         "sending-mail",
         Read("library", (stage, line) => stage.Sender.SendAsync(Stage.RecipientName, new Message(line), null, stage.Token)),
         Read("command", (stage, _) => stage.RunAsync(["send", Stage.RecipientName, "--file", stage.PathOf("lines")])) with { HasBulk = false },
-        Read("HTTP", (stage, line) => stage.PostAsync($"mailboxes/{Stage.RecipientName}", line)));
+        Read("HTTP", (stage, line) => stage.PostAsync($"mailboxes/{Stage.RecipientName}", line)))
+    {
+        CountMax = CountMax,
+    };
 
     public static Feature Receiving { get; } = new(
         "reading-mail",
         Sent("library", Stage.RecipientName, ReadInboxAsync),
         Sent("command", Stage.CommandName, (stage, count) => stage.RunAsync(["inbox", "--raw", "--count", $"{count}"])),
-        Sent("HTTP", Stage.GatewayName, GetInboxAsync));
+        Sent("HTTP", Stage.GatewayName, GetInboxAsync))
+    {
+        CountMax = CountMax,
+    };
 
     private static Use Served(string name, Func<Stage, byte[], Task> request) => Beside(name, request, async (stage, count) =>
     {

@@ -138,12 +138,18 @@ internal sealed class Stage : IAsyncDisposable
 
         start.FileName = "/bin/sh";
         using Process command = Process.Start(start)!;
-        await using CancellationTokenRegistration ending = Token.Register(command.Kill);
-        string error = await command.StandardError.ReadToEndAsync(Token);
-        await command.WaitForExitAsync(Token);
-        if (command.ExitCode != 0)
+        try
         {
-            throw new LoadFailedException($"`bft {arguments[0]}` has failed: {error}");
+            string error = await command.StandardError.ReadToEndAsync(Token);
+            await command.WaitForExitAsync(Token);
+            if (command.ExitCode != 0)
+            {
+                throw new LoadFailedException($"`bft {arguments[0]}` has failed: {error}");
+            }
+        }
+        finally
+        {
+            command.Kill();
         }
     }
 

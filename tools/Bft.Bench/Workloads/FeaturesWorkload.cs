@@ -12,8 +12,8 @@ internal static class FeaturesWorkload
 {
     public const string Name = "features";
 
-    /// <summary>A bulk run grows until it has one of these sizes, or lasts a fifth of the time for a figure.</summary>
-    private const int CountMax = 256_000, BytesMax = 32_000_000;
+    /// <summary>A bulk run grows until it has this size or its feature's count, or lasts a fifth of the time for a figure.</summary>
+    private const int BytesMax = 32_000_000;
 
     /// <summary>It also lasts so many times as long as a run with one message, so that it measures more than its start.</summary>
     private const int StartsMin = 10;
@@ -71,7 +71,9 @@ internal static class FeaturesWorkload
             {
                 string name = $"{feature.Name}, {use.Interface}, {Amounts.Size(line.Length)}, {(isBulk ? "in bulk" : "alone")}";
                 output.Doing($"{Name}: {name}");
-                Cost cost = isBulk ? await InBulkAsync(stage, use, line, options.Time / 5) : await AloneAsync(stage, use, line, options.Rounds);
+                Cost cost = isBulk
+                    ? await InBulkAsync(stage, use, line, Math.Clamp(BytesMax / line.Length, 1, feature.CountMax), options.Time / 5)
+                    : await AloneAsync(stage, use, line, options.Rounds);
                 library ??= cost;
                 rows.Add(new Row(name, cost, library));
             }
@@ -80,10 +82,8 @@ internal static class FeaturesWorkload
         return rows;
     }
 
-    private static async Task<Cost> InBulkAsync(Stage stage, Use use, byte[] line, TimeSpan enough)
+    private static async Task<Cost> InBulkAsync(Stage stage, Use use, byte[] line, int countMax, TimeSpan enough)
     {
-        int countMax = Math.Clamp(BytesMax / line.Length, 1, CountMax);
-
         // The first run opens what the others keep, and may be slow for that.
         await CostOfAsync(stage, use, new Messages(line, 1));
         Cost start = await CostOfAsync(stage, use, new Messages(line, 1));
