@@ -31,6 +31,13 @@ internal sealed class HistoryQueries(IHistoryHost host)
         return [.. streams.Select(stream => InfoOf(stream, from.PositionOf(stream.Stream)))];
     }
 
+    /// <summary>Takes the witnesses' count even while they differ. The search for the end needs the right to read.</summary>
+    public async Task<IReadOnlyList<StreamInfo>> EstimateStreamsAsync(Cursor from, CancellationToken cancellationToken)
+    {
+        (StreamFigures[] streams, _) = await CountFromAsync(from, cancellationToken).ConfigureAwait(false);
+        return [.. streams.Select(stream => InfoOf(stream, from.PositionOf(stream.Stream)))];
+    }
+
     /// <exception cref="EndNotReachedException">The topic goes on, and too few witnesses take its last batches.</exception>
     public async Task<TopicEnd> FindEndAsync(Topic topic, SubscriptionOptions reader, CancellationToken cancellationToken)
     {

@@ -94,7 +94,7 @@ internal sealed class OpenJobCount
 
     private static Task<IReadOnlyList<StreamInfo>> ListAsync(BftClient client, Cursor from, CancellationToken cancellationToken) =>
         MayOnlyList(client, from.Topic)
-            ? client.History.GetStreamsAsync(from, cancellationToken)
+            ? client.History.EstimateStreamsAsync(from, cancellationToken)
             : client.GetStreamsAsync(from.Topic, from, cancellationToken);
 
     private static ulong BatchesIn(JobRange range) => range.To.Sequence - range.From.Sequence;
