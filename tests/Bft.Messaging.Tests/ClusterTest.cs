@@ -20,14 +20,9 @@ public abstract class ClusterTest : IAsyncLifetime
     public virtual ValueTask DisposeAsync() => Cluster.DisposeAsync();
 
     /// <summary>A publisher has its certificate a moment before the witnesses have stored it.</summary>
-    /// <remarks>A witness that lags stores several batches under one certificate, and retention deletes those only together.</remarks>
     protected async Task StoredEverywhereAsync(string topic, int batches)
     {
         await using BftClient client = Cluster.Connect("carol");
-        while ((await client.GetStatusAsync(Limit)).Any(witness =>
-            witness.Status?.Streams.Where(stream => stream.Topic.Name == topic).Sum(stream => (long?)stream.Tip?.Value + 1) < batches))
-        {
-            await Task.Delay(10, Limit);
-        }
+        await client.UntilStoredAsync(topic, batches, Limit);
     }
 }

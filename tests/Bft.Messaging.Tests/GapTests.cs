@@ -127,11 +127,7 @@ public sealed class GapTests : ClusterTest
             await StoredEverywhereAsync(Cut.Name, ++_batches);
         }
 
-        while ((await bus.Client.GetStatusAsync(Limit)).Any(witness =>
-            witness.Status?.Streams.Where(stream => stream.Topic == Cut).Sum(stream => (long)stream.Floor.Value) != _batches - 1))
-        {
-            await Task.Delay(20, Limit);
-        }
+        await bus.Client.UntilDeletedAsync(Cut.Name, _batches - 1, Limit);
     }
 
     private async Task<List<string>> ReadAsync(ReadOptions options)

@@ -16,7 +16,7 @@ public sealed class GroupAdminTests : GroupTest
         await StatusAsync(status => status.Delayed == 1, topic: "brief");
 
         await PublishAsync("brief", "fresh");
-        await UntilAsync(() => Alice.Client.GetStreamsAsync(new Topic("brief"), null, Limit), streams => streams is [{ Start.Value: 1 }]);
+        await Alice.Client.UntilDeletedAsync("brief", batches: 1, Limit);
 
         Assert.Equal(0, (await StatusAsync(status => status.Open == 1, topic: "brief")).Delayed);
     }

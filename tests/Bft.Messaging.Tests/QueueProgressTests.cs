@@ -117,7 +117,9 @@ public sealed class QueueProgressTests : ClusterTest
         MessageBus bus = Cluster.CreateBus("alice", new() { OnNotice = notices.Enqueue });
         await PublishAsync("jobs", 1);
         await bus.ConsumeAsync("jobs", (_, _) => Task.CompletedTask, new() { Group = "small", StopAfter = 1 }, Limit);
-        for (int junk = 0; junk < 8 || !await IsGoneEverywhereAsync(); junk++)
+        Task deleted = bus.Client.UntilDeletedAsync(
+            stream => stream.Topic.Name == "group/small" && stream.Publisher == bus.Client.Identity, Limit);
+        for (int junk = 0; junk < 8 || !deleted.IsCompleted; junk++)
         {
             await Cluster.CreateBus("bob").PublishAsync("group/small", new Message(RandomBytes(junk)), cancellationToken: Limit);
         }
@@ -127,11 +129,6 @@ public sealed class QueueProgressTests : ClusterTest
 
         Assert.Contains("bft group reset", stopped.Message, StringComparison.Ordinal);
         Assert.Contains(notices, notice => notice.Kind == BusNoticeKind.MalformedRecord && notice.Description.Contains("'bob'", StringComparison.Ordinal));
-
-        // A listing shows a deletion while a slower witness can still serve the records, with which the group would go on.
-        async Task<bool> IsGoneEverywhereAsync() => (await bus.Client.GetStatusAsync(Limit)).All(witness => witness.Status is { } status
-            && status.Streams.Where(stream => stream.Topic.Name == "group/small" && stream.Publisher == bus.Client.Identity)
-                .ToArray() is [_, ..] own && own.All(stream => stream.Floor > stream.Tip));
     }
 
     [Fact]

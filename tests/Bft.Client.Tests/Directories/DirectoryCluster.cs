@@ -5,7 +5,6 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Protocol.Bodies;
 using Bft.Protocol.Model;
-using Bft.Wire.Frames;
 
 namespace Bft.Client.Tests;
 
@@ -111,18 +110,6 @@ public abstract class DirectoryCluster : IAsyncLifetime
         while (!await isMet())
         {
             await Task.Delay(50, Token);
-        }
-    }
-
-    /// <summary>Waits for all four, because each witness deletes by its own clock, and the last one may still serve a reader.</summary>
-    protected Task UntilDeletedAsync(BftClient client, string topic)
-    {
-        return UntilAsync(async () => (await client.GetStatusAsync(Token)).All(HasDeleted));
-
-        bool HasDeleted(WitnessHealth witness)
-        {
-            StreamStatus[] streams = [.. witness.Status?.Streams.Where(stream => stream.Topic.Name == topic) ?? []];
-            return streams.Length > 0 && streams.All(stream => stream.Floor > stream.Tip);
         }
     }
 

@@ -169,21 +169,28 @@ public sealed class ProofTests : DirectoryCluster
     {
         await GiveShareAsync("1MB");
         await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Rates, ["*"], ["*"]) { RetainBytes = 1 }));
-        await PublishAsync(Listed, Rates, "withdrawn", "kept");
-        await UntilAsync(async () => (await VerdictAsync())?.Reasons.Contains(PartialReason.Deleted) == true);
+        await using Publisher publisher = await Listed.OpenPublisherAsync(Rates, cancellationToken: Token);
+        await publisher.PublishAsync("withdrawn", Token);
+        await Listed.UntilStoredAsync(Rates, batches: 1, Token);
+        await publisher.PublishAsync("kept", Token);
+        await Listed.UntilDeletedAsync(Rates, batches: 1, Token);
+        Assert.Contains(PartialReason.Deleted, (await VerdictAsync()).Reasons);
 
         await PromiseAsync(TimeSpan.FromSeconds(1));
-        await UntilAsync(async () => (await VerdictAsync())?.Kind == VerdictKind.Whole);
+        await UntilAsync(async () => (await VerdictAsync()).Kind == VerdictKind.Whole);
         await PromiseAsync(TimeSpan.FromHours(1));
 
         HeadRound heads = null!;
         await UntilAsync(async () =>
-            (heads = await new HeadCalls(Listed.Committees).GetRoundAsync(new Topic(Rates), Token)).Promise?.Age == TimeSpan.FromHours(1));
+        {
+            heads = await new HeadCalls(Listed.Committees).GetRoundAsync(new Topic(Rates), Token);
+            return heads.Heads.Count(one => one.Head.PromisedSeconds == 3600) == 4;
+        });
+        Assert.Equal(TimeSpan.FromHours(1), heads.Promise?.Age);
         Assert.InRange(heads.Streams.Max(stream => stream.DeletedSeconds), 0U, 600U);
-        Assert.Contains(PartialReason.Deleted, (await VerdictAsync())!.Reasons);
+        Assert.Contains(PartialReason.Deleted, (await VerdictAsync()).Reasons);
 
-        // Retention may overtake an export.
-        async Task<ProofVerdict?> VerdictAsync()
+        async Task<ProofVerdict> VerdictAsync()
         {
             try
             {
@@ -192,7 +199,8 @@ public sealed class ProofTests : DirectoryCluster
             }
             catch (ExportGapException)
             {
-                return null;
+                // The age of a second also deletes the second message, and that may overtake an export.
+                return await VerdictAsync();
             }
         }
     }

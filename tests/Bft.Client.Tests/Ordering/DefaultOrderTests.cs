@@ -248,7 +248,7 @@ public sealed class DefaultOrderTests : DirectoryCluster
 
         await PlaceAsync(2);
         await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Ships, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(1) }));
-        await UntilDeletedAsync(reader, Ships);
+        await reader.UntilDeletedAsync(Ships, Token);
         await Assert.ThrowsAsync<CursorGapException>(() => ReadAsync(reader, Ships, saved));
         await reader.Cursors.AcceptGapsAsync(Topic, "books", null, Token);
         Assert.Empty(await ReadAsync(reader, Ships, saved));

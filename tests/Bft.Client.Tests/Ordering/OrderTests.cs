@@ -690,7 +690,7 @@ public sealed class OrderTests : DirectoryCluster
     {
         await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Bids, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(1) }));
         await PublishAsync(await AddAsync("bob@globex"), Bids, "gone", "gone too");
-        await UntilDeletedAsync(Listed, Bids);
+        await Listed.UntilDeletedAsync(Bids, Token);
         Assert.Empty(await ReadAsync(Listed, Bids));
         await using Running running = await BeginAsync("a@acme");
 

@@ -182,10 +182,6 @@ public sealed class UndeliveredMessageTests : IAsyncLifetime
     private async Task WhenDeletedAsync(Bft.Crypto.PublicKey publisher)
     {
         using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(2));
-        while ((await _sender.Client.GetStreamsAsync(new Topic(Jobs), null, deadline.Token))
-            .Any(stream => stream.Publisher == publisher && stream.Start < stream.End))
-        {
-            await Task.Delay(100, deadline.Token);
-        }
+        await _sender.Client.UntilDeletedAsync(stream => stream.Topic.Name == Jobs && stream.Publisher == publisher, deadline.Token);
     }
 }

@@ -106,8 +106,7 @@ public sealed class KeptJobsTests : DirectoryTest
     private async Task DeleteAllAsync(MessageBus bus)
     {
         await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Jobs, ["*"], ["*"]) { RetainAge = TimeSpan.FromSeconds(1) }));
-        await UntilAsync(async () => (await bus.Client.GetStatusAsync(Limit)).All(witness =>
-            witness.Status?.Streams.Where(stream => stream.Topic.Name == Jobs).All(stream => stream.Floor > stream.Tip) == true));
+        await bus.Client.UntilDeletedAsync(Jobs, Limit);
         await ChangeAsync(edit => edit.SetTopic(new DirectoryTopic(Jobs, ["*"], ["*"])));
         await bus.Client.Directory.RefreshAsync(Limit);
     }

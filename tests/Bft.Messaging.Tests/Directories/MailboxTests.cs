@@ -24,7 +24,7 @@ public sealed class MailboxTests : DirectoryTest
 
         // The later mail goes by its age, so the earlier one has reached that age too.
         SendResult brief = await admin.SendAsync("ben", Text("brief"), new() { TimeToLive = TimeSpan.FromSeconds(1) }, Limit);
-        await UntilDeletedAsync(ben, brief.Published.MessagePosition.Stream);
+        await ben.Client.UntilDeletedAsync(stream => stream.Stream == brief.Published.MessagePosition.Stream, Limit);
 
         Assert.Equal(["lasting"], await ben.ReadAsync(Inbox, ToEnd).Select(mail => mail.GetText()).ToListAsync(Limit));
         await foreach (ReceivedMessage mail in ben.ReadInboxAsync(null, Limit).Take(1))
@@ -148,7 +148,4 @@ public sealed class MailboxTests : DirectoryTest
 
     private MessageBus HostWithoutKeys(MessageBus bus) =>
         bus.Client.CreateBus(new BusOptions { KeyDirectory = Path.Combine(Path.GetDirectoryName(KeyOf("ben"))!, "other-host") });
-
-    private Task UntilDeletedAsync(MessageBus owner, StreamId stream) => UntilAsync(async () =>
-        (await owner.Client.GetStreamsAsync(new Topic(Inbox), null, Limit)).Any(one => one.Stream == stream && one.Messages == 0));
 }
