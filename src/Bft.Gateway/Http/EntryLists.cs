@@ -9,19 +9,41 @@ internal static class EntryLists
 {
     private const int EntriesMax = 10_000;
 
+    private static Problem NoArray => new(400, "The body must be one JSON array of objects.") { Accepted = 0 };
+
     /// <param name="body">The request's body.</param>
     /// <param name="format">The fields of an entry.</param>
     /// <param name="convert">Checks an entry, whose index it also gets, and throws a <see cref="Problem"/> for a bad one.</param>
     /// <exception cref="Problem">The body is no such array, is too long, or has a bad entry.</exception>
     public static List<TResult> Read<TEntry, TResult>(ReadOnlySpan<byte> body, JsonTypeInfo<TEntry> format, Func<TEntry, int, TResult> convert)
     {
-        List<TResult> results = [];
         Utf8JsonReader reader = new(body);
-        bool isInEntries = false;
         try
         {
-            isInEntries = reader.Read() && reader.TokenType == JsonTokenType.StartArray;
-            while (isInEntries && reader.Read() && reader.TokenType != JsonTokenType.EndArray)
+            if (!reader.Read() || reader.TokenType != JsonTokenType.StartArray)
+            {
+                throw NoArray;
+            }
+
+            List<TResult> results = ReadEntries(ref reader, format, convert);
+
+            // This throws if anything follows the array.
+            reader.Read();
+            return results;
+        }
+        catch (JsonException)
+        {
+            throw NoArray;
+        }
+    }
+
+    private static List<TResult> ReadEntries<TEntry, TResult>(
+        ref Utf8JsonReader reader, JsonTypeInfo<TEntry> format, Func<TEntry, int, TResult> convert)
+    {
+        List<TResult> results = [];
+        try
+        {
+            while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
             {
                 if (results.Count == EntriesMax)
                 {
@@ -32,15 +54,9 @@ internal static class EntryLists
                 results.Add(convert(entry, results.Count));
             }
 
-            if (isInEntries)
-            {
-                // This throws if anything follows the array.
-                isInEntries = false;
-                reader.Read();
-                return results;
-            }
+            return results;
         }
-        catch (Exception error) when (error is JsonException or Problem && isInEntries)
+        catch (Exception error) when (error is JsonException or Problem)
         {
             string cause = error is JsonException json ? WhyUnreadable(json, format) : error.Message;
             throw new Problem((error as Problem)?.Status ?? 400, $"The entry at index {results.Count} is bad, so none was accepted. {cause}")
@@ -49,11 +65,6 @@ internal static class EntryLists
                 Accepted = 0,
             };
         }
-        catch (JsonException)
-        {
-        }
-
-        throw new Problem(400, "The body must be one JSON array of objects.") { Accepted = 0 };
     }
 
     /// <summary>The library's own message names the types of this program.</summary>

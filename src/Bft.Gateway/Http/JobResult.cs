@@ -9,10 +9,12 @@ internal sealed record JobResult(string Id, string Action, TimeSpan Delay, strin
 
     public bool EndsDelivery => Action != "progress";
 
+    public static bool IsAction(string word) => word is "ack" or "nak" or "term" or "progress";
+
     /// <exception cref="Problem">The entry is bad.</exception>
     public static JobResult Of(ResultEntry entry)
     {
-        if (entry is not { Job: { } id, Action: "ack" or "nak" or "term" or "progress" })
+        if (entry is not { Job: { } id, Action: { } action } || !IsAction(action))
         {
             throw new Problem(400, "It needs a 'job', and an 'action' that is ack, nak, term or progress.");
         }
@@ -22,7 +24,7 @@ internal sealed record JobResult(string Id, string Action, TimeSpan Delay, strin
             throw new Problem(400, "Only nak takes a 'delay', and only nak and term take a 'reason'.");
         }
 
-        return new JobResult(id, entry.Action, Requests.TimeOf(entry.Delay, "delay", DelayMax, mayBeZero: true) ?? default, entry.Reason);
+        return new JobResult(id, action, Requests.TimeOf(entry.Delay, "delay", DelayMax, mayBeZero: true) ?? default, entry.Reason);
     }
 
     public Task ApplyAsync(Job job)

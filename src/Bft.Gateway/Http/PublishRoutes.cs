@@ -25,10 +25,16 @@ internal sealed class PublishRoutes(BftClient client, TopicWriter writer, OwnPos
         PublishedMessage published = await CertifyAsync(new(topic, message), wantsReceipt, cancellationToken);
         MessagePosition at = published.MessagePosition;
         PublishedAnswer answer = new(topic.Name, at.Stream.ToString(), at.Sequence.Value, at.Index, OrderPosition: null, Receipt: null);
-        OrderedBatch? placed = wantsPosition ? await WaitForPositionAsync(published.Batch, answer, cancellationToken) : null;
+        OrderedBatch? placed = wantsPosition ? await WaitForPositionAsync(published.Batch, NoPosition, cancellationToken) : null;
         byte[]? receipt = wantsReceipt ? (placed?.ToReceipt(at.Index) ?? published.ToReceipt()).Encode() : null;
         answer = answer with { OrderPosition = placed?.PositionOf(at.Index).ToString(), Receipt = receipt };
         await http.AnswerAsync(answer, AnswerJson.Default.PublishedAnswer);
+
+        Problem NoPosition(Exception error) =>
+            new(504, "The message is certified, but has no position yet. It gets one when the order goes on, so do not repeat it.", error)
+            {
+                Certified = answer,
+            };
     }
 
     /// <summary>Checks all messages before it sends the first, and keeps their order.</summary>
@@ -43,7 +49,7 @@ internal sealed class PublishRoutes(BftClient client, TopicWriter writer, OwnPos
         List<PlacedMessage> answers = new(certified.Count);
         foreach (IGrouping<CertifiedBatch, PublishedMessage> batch in certified.GroupBy(message => message.Batch))
         {
-            OrderedBatch? placed = wantsPositions ? await WaitForPositionAsync(batch.Key, certified.Count, cancellationToken) : null;
+            OrderedBatch? placed = wantsPositions ? await WaitForPositionAsync(batch.Key, NoPositions, cancellationToken) : null;
             string stream = batch.Key.Header.Id.ToString();
             foreach (PublishedMessage message in batch)
             {
@@ -52,6 +58,9 @@ internal sealed class PublishRoutes(BftClient client, TopicWriter writer, OwnPos
         }
 
         await http.AnswerAsync(new PublishedManyAnswer(topic.Name, answers.Count, answers), AnswerJson.Default.PublishedManyAnswer);
+
+        Problem NoPositions(Exception error) =>
+            new(504, "All messages are certified, but some have no position yet. Do not repeat them.", error) { Accepted = certified.Count };
     }
 
     private async Task<PublishedMessage> CertifyAsync(Publication publication, bool wantsReceipt, CancellationToken cancellationToken)
@@ -121,22 +130,9 @@ internal sealed class PublishRoutes(BftClient client, TopicWriter writer, OwnPos
         return positions.WhyNot(topic) is { } reason ? throw new Problem(409, reason) : true;
     }
 
-    private async Task<OrderedBatch> WaitForPositionAsync(CertifiedBatch batch, PublishedAnswer certified, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await positions.WaitAsync(batch, cancellationToken);
-        }
-        catch (OperationCanceledException)
-        {
-            throw new Problem(504, "The message is certified, but has no position yet. It gets one when the order goes on, so do not repeat it.")
-            {
-                Certified = certified,
-            };
-        }
-    }
-
-    private async Task<OrderedBatch> WaitForPositionAsync(CertifiedBatch batch, int accepted, CancellationToken cancellationToken)
+    /// <summary>The batch is certified, so every failure of the wait must tell the caller not to repeat it.</summary>
+    private async Task<OrderedBatch> WaitForPositionAsync(
+        CertifiedBatch batch, Func<Exception, Problem> explain, CancellationToken cancellationToken)
     {
         try
         {
@@ -144,7 +140,7 @@ internal sealed class PublishRoutes(BftClient client, TopicWriter writer, OwnPos
         }
         catch (Exception error) when (error is BftException or OperationCanceledException)
         {
-            throw new Problem(504, "All messages are certified, but some have no position yet. Do not repeat them.", error) { Accepted = accepted };
+            throw explain(error);
         }
     }
 }

@@ -82,10 +82,12 @@ internal sealed class Queues(
     /// <param name="path">The job's id, a slash, and what to do with it.</param>
     public async Task EndAsync(HttpContext http, User user, string path)
     {
-        (string id, string action) = path.Split('/') is [var first, ("ack" or "nak" or "term" or "progress") and var second]
-            ? (first, second)
-            : throw new Problem(404, "There is no such route. A job takes ack, nak, term and progress.");
-        http.Request.Allow(action == "nak" ? ["delay", "reason"] : action == "term" ? ["reason"] : []);
+        if (path.Split('/') is not [string id, string action] || !JobResult.IsAction(action))
+        {
+            throw new Problem(404, "There is no such route. A job takes ack, nak, term and progress.");
+        }
+
+        http.Request.Allow("delay", "reason");
         JobResult result = JobResult.Of(new ResultEntry(id, action, http.Request.Text("delay"), http.Request.Text("reason")));
         Job job = TryTake(result, user) ?? throw new Problem(
             410, "This delivery is over: it was ended, its time has passed, or the gateway has restarted. The job may come again.");
