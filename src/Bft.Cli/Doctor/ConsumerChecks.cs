@@ -39,7 +39,8 @@ internal sealed class ConsumerChecks(ClusterFile cluster, AgeLimits limits, Date
         List<Finding> findings = [.. status.Topics.SelectMany(topic => Of(group.Name, topic)), .. Exposed(status)];
         if (status.OtherLetters > 0)
         {
-            findings.Add(GivenUp(group.Name, $"at least {Amounts.Number(status.OtherLetters)} of the jobs that are purged, or that this identity may not read"));
+            string count = Amounts.Number(status.OtherLetters);
+            findings.Add(GivenUp(group.Name, $"at least {count} of the jobs that are purged, or that this identity may not read"));
         }
 
         // A group whose records are all gone no longer names its topics.

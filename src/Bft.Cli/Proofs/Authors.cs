@@ -56,7 +56,7 @@ internal sealed class Authors(ClusterFile cluster)
         {
             IEnumerable<string> used = signers.Where(key => NamesOf(key).Contains(name))
                 .Select(key => IsRetired(key) ? $"{StartOf(key)} (retired)" : StartOf(key));
-            say($"  Its admin has given {name} {_keys[name].Count()} keys, of which this file has {string.Join(" and ", used)}. "
+            say($"  An admin has given {name} {_keys[name].Count()} keys, of which this file has {string.Join(" and ", used)}. "
                 + "The file does not show who held a key, or when it signed.");
         }
     }
