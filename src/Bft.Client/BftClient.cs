@@ -308,6 +308,8 @@ public sealed class BftClient : IBftClient
         }
     }
 
+    internal bool MayOnlyList(Topic topic) => Cluster.RulesOf(topic) is var rules && !rules.MayRead(Identity) && rules.MayList(Identity);
+
     internal async ValueTask RequireReadableAsync(Topic topic, CancellationToken cancellationToken, params Cursor?[] positions)
     {
         ThrowIfIllegal(Array.Exists(positions, at => at is not null && at.Topic != topic) ? "The positions belong to another topic." : null, nameof(topic));

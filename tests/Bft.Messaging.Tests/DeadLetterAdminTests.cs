@@ -54,6 +54,24 @@ public sealed class DeadLetterAdminTests : GroupTest
     }
 
     [Fact]
+    public async Task A_retried_job_waits_since_its_retry_and_runs_at_once_although_the_operators_clock_is_ahead()
+    {
+        await PublishAsync("jobs", "one", "two");
+        await WorkAsync("jobs", 2, job => job.TermAsync("no"));
+        IReadOnlyList<DeadLetter> letters = await LettersAsync(2);
+        GroupAdmin ahead = new(Cluster.CreateBus("alice", new() { Time = new WrongClock(TimeSpan.FromHours(1)) }), "mill");
+
+        DateTimeOffset before = DateTimeOffset.UtcNow.AddMilliseconds(-1);
+        await Admin.RetryDeadLettersAsync([letters[0].Id], Limit);
+        await ahead.RetryDeadLettersAsync([letters[1].Id], Limit);
+
+        GroupTopicStatus status = await StatusAsync(status => status.Open == 2);
+        Assert.Equal(0, status.Delayed);
+        Assert.InRange(status.WaitingSince!.Value, before, DateTimeOffset.UtcNow);
+        Assert.Equal(["one", "two"], await WorkAsync("jobs", 2, job => job.AckAsync(Limit)));
+    }
+
+    [Fact]
     public async Task Encrypted_and_large_jobs_are_retried_whole()
     {
         byte[] large = new byte[(2 << 20) + 5];
@@ -118,12 +136,9 @@ public sealed class DeadLetterAdminTests : GroupTest
 
         Assert.Equal("lost", details.Job?.GetText());
         Assert.Contains("bft publish", details.WhyNotRetryable, StringComparison.Ordinal);
-        await UntilAsync(() => AllHaveDeletedAsync(), isSo => isSo);
+        await Alice.Client.UntilDeletedAsync("brief", batches: 1, Limit);
         await Assert.ThrowsAsync<DeadLetterException>(() => Admin.RetryDeadLettersAsync([id], Limit));
         await LettersAsync(1);
-
-        async Task<bool> AllHaveDeletedAsync() => (await Alice.Client.GetStatusAsync(Limit))
-            .All(witness => witness.Status?.Streams.Any(stream => stream.Topic.Name is "brief" && !stream.Floor.IsFirst) == true);
     }
 
     [Fact]

@@ -202,9 +202,4 @@ public sealed class NewestValueTests : ClusterTest
             await Task.Delay(20, Limit);
         }
     }
-
-    private sealed class WrongClock(TimeSpan offset) : TimeProvider
-    {
-        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + offset;
-    }
 }

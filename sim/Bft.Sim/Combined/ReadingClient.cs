@@ -21,6 +21,8 @@ internal abstract class ReadingClient(SimulatedCluster cluster, int id, string n
 
     public DateTimeOffset UtcNow => DateTimeOffset.FromUnixTimeMilliseconds(ClockMs);
 
+    public bool MayOnlyList(Topic topic) => false;
+
     /// <summary>Why its last task did not finish.</summary>
     public string? LastFailure { get; private set; }
 

@@ -32,6 +32,8 @@ internal sealed class AuditorParty(SimulatedCluster cluster, int id, string name
 
     public DateTimeOffset UtcNow => DateTimeOffset.FromUnixTimeMilliseconds(ClockMs);
 
+    public bool MayOnlyList(Topic topic) => false;
+
     public Completeness Checker => field ??= Cluster.Checks.OfType<Completeness>().Single();
 
     public override void Adopt(Committee newest)

@@ -158,8 +158,8 @@ public static class ProgressExtensions
         }
 
         await Version1Migration.RunAsync(bus.Client, jobs, log, cancellationToken).ConfigureAwait(false);
-        OpenJobCount backlog = await OpenJobCount.CountAsync(
-            bus, jobs, new GroupState(group), log.ProgressOf(subject), OpenJobCount.DefaultReadBytesMax, cancellationToken).ConfigureAwait(false);
+        OpenJobCounter counter = new(bus, jobs, group, OpenJobCounter.DefaultReadBytesMax);
+        OpenJobCount backlog = await counter.CountAsync(log.ProgressOf(subject), cancellationToken).ConfigureAwait(false);
         return backlog.Streams;
     }
 }

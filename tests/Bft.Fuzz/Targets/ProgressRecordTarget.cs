@@ -31,7 +31,7 @@ internal sealed class ProgressRecordTarget() : Target<ProgressRecord?>("progress
         (StreamId stream, StreamKey key) = (World.Batches[0].Reference.Stream, StreamKey.Of(World.Batches[0].Reference.Stream));
         MemberState member = new() { Run = 7, Number = 3, TimeMs = 1_800_000_000_000, IsLeading = true };
         Mark mark = new(Count: 2, Version: 1, Holder: 7, DueMs: 1_800_000_001_000, Suspicion.Crashed);
-        Origin origin = new(new MessagePosition(stream, new Sequence(1), 2));
+        Origin origin = new(new MessagePosition(stream, new Sequence(1), 2), RetriedMs: 1500);
         ProgressSection section = new(
             Subject,
             Generation: 0,

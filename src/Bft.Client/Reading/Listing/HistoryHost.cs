@@ -10,6 +10,8 @@ internal sealed class HistoryHost(BftClient client) : IHistoryHost
 
     public DateTimeOffset UtcNow => client.Time.GetUtcNow();
 
+    public bool MayOnlyList(Topic topic) => client.MayOnlyList(topic);
+
     public Task<Listings> ListAsync(QueryFrame query, CancellationToken cancellationToken) => client.ListAsync(query, cancellationToken);
 
     public Task<TopicEnd> SearchAsync(Topic topic, SubscriptionOptions options, CancellationToken cancellationToken) =>

@@ -20,7 +20,8 @@ internal sealed class HistoryQueries(IHistoryHost host)
     public async Task<IReadOnlyList<StreamInfo>> GetStreamsAsync(Cursor from, CancellationToken cancellationToken)
     {
         (StreamFigures[] streams, bool isDisputed) = await CountFromAsync(from, cancellationToken).ConfigureAwait(false);
-        if (isDisputed || streams.Any(stream => stream.End < from.PositionOf(stream.Stream).Next))
+        bool isInDoubt = isDisputed || streams.Any(stream => stream.End < from.PositionOf(stream.Stream).Next);
+        if (isInDoubt && !host.MayOnlyList(from.Topic))
         {
             // The search also hands over what too few witnesses store, so they can count it afterwards.
             TopicEnd end = await FindEndAsync(from.Topic, SubscriptionOptions.Default, cancellationToken).ConfigureAwait(false);
@@ -28,13 +29,6 @@ internal sealed class HistoryQueries(IHistoryHost host)
             streams = ListingMerge.Reaching((await CountFromAsync(from, cancellationToken).ConfigureAwait(false)).Streams, from, end.Positions);
         }
 
-        return [.. streams.Select(stream => InfoOf(stream, from.PositionOf(stream.Stream)))];
-    }
-
-    /// <summary>Takes the witnesses' count even while they differ. The search for the end needs the right to read.</summary>
-    public async Task<IReadOnlyList<StreamInfo>> EstimateStreamsAsync(Cursor from, CancellationToken cancellationToken)
-    {
-        (StreamFigures[] streams, _) = await CountFromAsync(from, cancellationToken).ConfigureAwait(false);
         return [.. streams.Select(stream => InfoOf(stream, from.PositionOf(stream.Stream)))];
     }
 

@@ -17,6 +17,9 @@ internal interface IHistoryHost
 
     DateTimeOffset UtcNow { get; }
 
+    /// <summary>Tells whether the client may list a topic but not read it, so that it cannot search for its end.</summary>
+    bool MayOnlyList(Topic topic);
+
     /// <exception cref="TooFewAnswersException">Fewer than n − f witnesses answered.</exception>
     Task<Listings> ListAsync(QueryFrame query, CancellationToken cancellationToken);
 

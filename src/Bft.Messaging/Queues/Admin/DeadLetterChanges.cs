@@ -54,8 +54,8 @@ internal sealed class DeadLetterChanges(MessageBus bus, GroupHistory history, IR
 
         // The member may have crashed between the letter and the record that finishes the job.
         changes.Finish(original.Range);
-        long nowMs = Math.Max(bus.Now.ToUnixTimeMilliseconds(), 0);
-        changes.Mark(id, new Mark(Count: 0, Version: 1, Holder: 0, DueMs: nowMs, Origin: new Origin(job.Letter.JobPosition)));
+        Origin origin = new(job.Letter.JobPosition, RetriedMs: Math.Max(bus.Now.ToUnixTimeMilliseconds(), 0));
+        changes.Mark(id, new Mark(Count: 0, Version: 1, Holder: 0, DueMs: 0, Origin: origin));
     }
 
     private async Task<DeadLetterResult> RecordAsync(

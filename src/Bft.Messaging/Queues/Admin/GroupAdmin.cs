@@ -46,10 +46,14 @@ public sealed class GroupAdmin
         DeadLetterIndex dead = await DeadLetterIndex.ReadAsync(
             Client, history, LetterTopicsOf(history), _options.ReadBytesMax, cancellationToken).ConfigureAwait(false);
         List<GroupTopicStatus> statuses = [];
+        int unattributed = dead.Count;
+        bool mayLackAny = unlisted > 0;
         foreach (Topic jobs in topics)
         {
             int count = dead.CountFor(jobs);
             bool mayLack = dead.MayLack(jobs);
+            unattributed -= count;
+            mayLackAny |= mayLack;
             GroupTopicStatus status = await StatusOfAsync(history, jobs, cancellationToken).ConfigureAwait(false);
             statuses.Add(status with
             {
@@ -59,14 +63,13 @@ public sealed class GroupAdmin
         }
 
         // The letters of a purged topic outlast it, although it is no longer listed.
-        int unattributed = topic is null ? dead.Count - topics.Sum(dead.CountFor) : 0;
         return new GroupStatus
         {
             Topics = statuses,
             UnlistedTopics = unlisted,
             MayLackTopics = !history.IsWhole,
             LetterTopics = history.LetterTopics,
-            OtherLetters = unattributed + (unlisted > 0 || topics.Exists(jobs => dead.MayLack(jobs)) ? dead.OwnWithheldBatches : 0),
+            OtherLetters = (topic is null ? unattributed : 0) + (mayLackAny ? dead.OwnWithheldBatches : 0),
         };
     }
 
@@ -216,10 +219,11 @@ public sealed class GroupAdmin
 
         await Version1Migration.RunAsync(Client, jobs, history.Log, cancellationToken).ConfigureAwait(false);
         long held = status.Members.Where(member => member.State == GroupMemberState.Working).Sum(member => member.Jobs);
-        GroupState group = new(
-            history.Group, history.Log.WatermarkOf(subject), held > 0 ? null : history.Members.LastHeardIn(subject, _bus.Now));
-        OpenJobCount backlog = await OpenJobCount.CountAsync(_bus, jobs, group, progress, _options.ReadBytesMax, cancellationToken)
-            .ConfigureAwait(false);
+        Watermark? watermark = history.Log.WatermarkOf(subject);
+        JobTimes times = new(progress, watermark, held > 0 ? null : history.Members.LastHeardIn(subject, _bus.Now), _bus.Now);
+        OpenJobCounter counter = new(_bus, jobs, history.Group, _options.ReadBytesMax) { Watermark = watermark, OnJob = times.OnJob };
+        OpenJobCount backlog = await counter.CountAsync(progress, cancellationToken).ConfigureAwait(false);
+        times.OnCounted(backlog);
 
         // A mark outlives a job that retention has deleted, until a member notices.
         long running = Math.Min(backlog.Open, held);
@@ -227,11 +231,11 @@ public sealed class GroupAdmin
         {
             Open = backlog.Open,
             Running = running,
-            Delayed = Math.Min(backlog.Delayed, backlog.Open - running),
+            Delayed = Math.Min(times.Delayed, backlog.Open - running),
             Oldest = backlog.Streams.Min(stream => stream.Oldest),
             IsExact = backlog.IsExact,
-            Failing = backlog.Failing,
-            WaitingSince = backlog.WaitingSince,
+            Failing = times.FindFailing(backlog),
+            WaitingSince = await times.FindLongestWaitAsync(counter, backlog, cancellationToken).ConfigureAwait(false),
         };
     }
 }

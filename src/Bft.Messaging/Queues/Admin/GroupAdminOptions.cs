@@ -9,5 +9,5 @@ public sealed record GroupAdminOptions
 
     /// <summary>About how much of a topic is read to count its open jobs or its dead letters.</summary>
     /// <value>At least 1. The default is 16 MiB.</value>
-    public long ReadBytesMax { get; init; } = OpenJobCount.DefaultReadBytesMax;
+    public long ReadBytesMax { get; init; } = OpenJobCounter.DefaultReadBytesMax;
 }

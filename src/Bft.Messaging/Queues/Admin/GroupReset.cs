@@ -71,25 +71,34 @@ public sealed class GroupReset
         JobRange[] before =
             [.. starts.Where(one => !one.First.IsFirst).Select(one => new JobRange(StreamKey.Of(one.Stream), default, new Offset(one.First.Value, 0)))];
 
-        (TopicProgress now, TopicProgress after, TopicProgress both) = (history.Log.ProgressOf(subject), new(), new());
+        OpenJobCounter counter = new(bus, topic, history.Group, readBytesMax);
+        TopicProgress now = history.Log.ProgressOf(subject);
         if (to.From != StartFrom.Latest && bus.Client.ParkedTopicOf(topic, GroupHistory.TopicOf(history.Group).Name) is not null)
         {
             // U4: parked jobs lie below the floors, where no times are known. They stay open unless the start is above those.
-            OpenJobCount open = await OpenJobCount.CountAsync(bus, topic, new GroupState(history.Group), now, readBytesMax, cancellationToken).ConfigureAwait(false);
+            OpenJobCount open = await counter.CountAsync(now, cancellationToken).ConfigureAwait(false);
             ILookup<StreamKey, JobRange> parked = open.Parked.ToLookup(job => job.Stream);
             IReadOnlyList<StreamInfo> kept = await bus.Client.GetStreamsAsync(topic, null, cancellationToken).ConfigureAwait(false);
             before = [.. kept.SelectMany(stream => FinishedIn(stream, start, parked)).Where(range => range.From < range.To)];
         }
 
-        Array.ForEach(before, after.Finish);
-        Array.ForEach(before, both.Finish);
+        TopicProgress after = new();
+        TopicProgress both = new();
+        foreach (JobRange range in before)
+        {
+            after.Finish(range);
+            both.Finish(range);
+        }
+
         both.Merge(now.ToSection(subject) with
         {
             Generation = 0,
             Marks = now.Marks.Where(job => job.Value.Origin is { } retried && !after.IsFinished(JobId.Of(retried.Job))),
         });
-        OpenJobCount[] counts = await Task.WhenAll(((TopicProgress[])[now, after, both])
-            .Select(progress => OpenJobCount.CountAsync(bus, topic, new GroupState(history.Group), progress, readBytesMax, cancellationToken))).ConfigureAwait(false);
+        OpenJobCount[] counts = await Task.WhenAll(
+            counter.CountAsync(now, cancellationToken),
+            counter.CountAsync(after, cancellationToken),
+            counter.CountAsync(both, cancellationToken)).ConfigureAwait(false);
         return new GroupReset(bus, history.Group, topic, before)
         {
             Open = counts[1].Open,

@@ -89,10 +89,10 @@ public sealed record GroupTopicStatus
     /// <summary>The members that work on the topic.</summary>
     public IReadOnlyList<GroupMember> Members { get; internal init; } = [];
 
-    /// <inheritdoc cref="OpenJobCount.Failing"/>
+    /// <summary>The open jobs that have failed most often. There are at most five.</summary>
     internal IReadOnlyList<FailingJob> Failing { get; init; } = [];
 
-    /// <inheritdoc cref="OpenJobCount.WaitingSince"/>
+    /// <summary>Since when the oldest job that is due and does not run has been waiting, or null if none waits.</summary>
     internal DateTimeOffset? WaitingSince { get; init; }
 }
 

@@ -58,5 +58,7 @@ internal readonly record struct Mark(int Count, int Version, ulong Holder, long 
         Counted(dueMs: 0, Suspicion.HasFlag(Suspicion.RunsAlone) ? Suspicion.Crashed | Suspicion.CrashedAlone : Suspicion.Crashed);
 }
 
-/// <summary>The position of the job that a dead letter stands for.</summary>
-internal sealed record Origin(MessagePosition Job);
+/// <summary>What the mark of a retried dead letter stands for.</summary>
+/// <param name="Job">The position of the job.</param>
+/// <param name="RetriedMs">When the operator retried it, or 0. It only tells reports how long the job has waited.</param>
+internal sealed record Origin(MessagePosition Job, long RetriedMs = 0);

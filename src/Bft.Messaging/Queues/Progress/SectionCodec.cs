@@ -12,7 +12,7 @@ internal static class SectionCodec
     public const int SubjectBytes = 16;
 
     private const long EndOfList = 0, NewStream = 1, FirstDistance = 2;
-    private const int SuspicionBits = 7, NewHolder = 8, NewDue = 16, HasOrigin = 32, NewTerm = 64;
+    private const int SuspicionBits = 7, NewHolder = 8, NewDue = 16, HasOrigin = 32, NewTerm = 64, HasRetryTime = 128;
 
     public static void Write(BinaryWriter writer, ProgressSection section, long term)
     {
@@ -147,7 +147,7 @@ internal static class SectionCodec
 #endif
         writer.Write((byte)((int)mark.Suspicion | (mark.Holder == before.Holder ? 0 : NewHolder)
             | (mark.DueMs == before.DueMs ? 0 : NewDue) | (mark.Origin is null ? 0 : HasOrigin)
-            | (mark.Term == before.Term ? 0 : NewTerm)));
+            | (mark.Term == before.Term ? 0 : NewTerm) | (mark.Origin?.RetriedMs > 0 ? HasRetryTime : 0)));
         writer.Write((byte)0);
         writer.Write7BitEncodedInt64(mark.Count);
         writer.Write7BitEncodedInt64(mark.Version);
@@ -168,6 +168,11 @@ internal static class SectionCodec
             writer.Write(job.Index);
         }
 
+        if (mark.Origin?.RetriedMs > 0)
+        {
+            writer.Write7BitEncodedInt64(Math.Min(mark.Origin.RetriedMs, TimeMsMax));
+        }
+
         if (mark.Term != before.Term)
         {
             writer.Write7BitEncodedInt64(mark.Term);
@@ -179,7 +184,7 @@ internal static class SectionCodec
         Mark mark = new() { Term = term };
         for (JobId? last = null; (last = ReadId(reader, last)) is { } id;)
         {
-            int flags = RecordFields.Bounded(reader.ReadByte(), (2 * NewTerm) - 1);
+            int flags = reader.ReadByte();
             reader.ReadByte(); // unused
             mark = new Mark(
                 Count: (int)reader.ReadNumber(Mark.NumberMax),
@@ -187,7 +192,7 @@ internal static class SectionCodec
                 Holder: (flags & NewHolder) == 0 ? mark.Holder : reader.ReadUInt64(),
                 DueMs: (flags & NewDue) == 0 ? mark.DueMs : reader.ReadNumber(TimeMsMax),
                 Suspicion: (Suspicion)(flags & SuspicionBits),
-                Origin: (flags & HasOrigin) == 0 ? null : ReadOrigin(reader))
+                Origin: ReadOrigin(reader, flags))
             {
                 Term = (flags & NewTerm) == 0 ? mark.Term : reader.ReadNumber(TimeMsMax),
             };
@@ -195,9 +200,16 @@ internal static class SectionCodec
         }
     }
 
-    private static Origin ReadOrigin(BinaryReader reader)
+    private static Origin? ReadOrigin(BinaryReader reader, int flags)
     {
-        (StreamId stream, Offset at) = (RecordFields.ReadStream(reader), RecordFields.ReadOffset(reader));
-        return new Origin(new MessagePosition(stream, new Sequence(at.Sequence), at.Index));
+        if ((flags & HasOrigin) == 0)
+        {
+            return (flags & HasRetryTime) == 0 ? null : throw new InvalidDataException();
+        }
+
+        StreamId stream = RecordFields.ReadStream(reader);
+        Offset at = RecordFields.ReadOffset(reader);
+        long retriedMs = (flags & HasRetryTime) == 0 ? 0 : reader.ReadNumber(TimeMsMax);
+        return new Origin(new MessagePosition(stream, new Sequence(at.Sequence), at.Index), retriedMs);
     }
 }

@@ -3,7 +3,7 @@ namespace Bft.Messaging;
 /// <summary>Where a leader's waiting jobs begin. It is a message of its own in the group's topic, which only status reports use.</summary>
 /// <remarks>
 /// Only a job's content says that it is delayed. With this, a report knows which open jobs are late although it may not
-/// read them, or they are too many. Every snapshot repeats the watermarks of all topics, so retention deletes none.
+/// read them, or they are too many. A snapshot repeats the watermarks, as far as an eighth of the retention holds them.
 /// </remarks>
 /// <param name="Subject">Names the topic of the jobs.</param>
 /// <param name="Generation">The <see cref="TopicProgress.Generation"/> in which it holds.</param>
@@ -46,6 +46,8 @@ internal sealed record Watermark(
 
     /// <summary>Returns how many streams fit into a payload.</summary>
     public static int StreamsIn(long bytes) => (int)Math.Max(0, (bytes - HeadBytes) / StreamBytes);
+
+    public ulong BatchIn(StreamKey stream) => Batches.GetValueOrDefault(stream);
 
     /// <summary>Tells whether it still says something. A leader does not withdraw a watermark whose jobs are all finished.</summary>
     public bool CoversOpenJob(TopicProgress progress) => Generation == progress.Generation

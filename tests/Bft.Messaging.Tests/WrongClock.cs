@@ -1,0 +1,6 @@
+namespace Bft.Messaging.Tests;
+
+internal sealed class WrongClock(TimeSpan offset) : TimeProvider
+{
+    public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + offset;
+}
