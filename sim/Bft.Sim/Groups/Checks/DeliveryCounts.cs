@@ -50,7 +50,9 @@ internal sealed class DeliveryCounts(GroupRun run) : GroupChecker(run, "threshol
         }
     }
 
-    private static bool IsCrash(HandlerCall call) => call is { Outcome: Outcome.Interrupted, Process.HasCrashed: true };
+    /// <summary>A stop ends the deliveries itself, even if the process crashes before that stop is over.</summary>
+    private static bool IsCrash(HandlerCall call) =>
+        call is { Outcome: Outcome.Interrupted, Process: { HasCrashed: true } process } && process.StoppedAtMs == process.EndedAtMs;
 
     private bool IsFinal(HandlerCall call) =>
         call.Outcome == Outcome.Rejected || (call.Outcome is Outcome.Failed or Outcome.Expired && call.Number >= MaxDeliver);
