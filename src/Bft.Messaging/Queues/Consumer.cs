@@ -66,8 +66,16 @@ public sealed class Consumer : IAsyncDisposable
 
     internal void Ack(Job job) => End(job, static (worker, delivery) => worker.Ack(delivery));
 
-    internal void Fail(Job job, string reason, TimeSpan? retryAfter) =>
+    internal void Fail(Job job, string reason, TimeSpan? retryAfter)
+    {
+        // Only a worker drops an expired job, so a longer delay would hold up the job's key for nothing.
+        if (job.Envelope.Expires - _bus.Now is { } left && left < retryAfter)
+        {
+            retryAfter = left > TimeSpan.Zero ? left : TimeSpan.Zero;
+        }
+
         End(job, (worker, delivery) => worker.Fail(delivery, reason, (long?)retryAfter?.TotalMilliseconds));
+    }
 
     internal void Release(Job job) => End(job, static (worker, delivery) => worker.Release(delivery));
 
