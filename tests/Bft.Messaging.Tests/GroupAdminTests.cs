@@ -69,6 +69,19 @@ public sealed class GroupAdminTests : GroupTest
     }
 
     [Fact]
+    public async Task A_failed_job_that_expires_frees_its_key_and_is_neither_delayed_nor_failing()
+    {
+        await Carol.PublishAsync("jobs", Text("bad", "k"), new SendOptions { TimeToLive = TimeSpan.FromSeconds(10) }, Limit);
+        await PublishAsync(Carol, "jobs", Text("next", "k"));
+        Assert.Equal(["bad"], await WorkAsync("jobs", 1, job => job.NakAsync(TimeSpan.FromHours(1))));
+
+        GroupTopicStatus status = await StatusAsync(status => status.Open == 1);
+
+        Assert.Equal((0, 0), (status.Delayed, status.Failing.Count));
+        Assert.Equal(["next"], await WorkAsync("jobs", 1, job => job.AckAsync(Limit)));
+    }
+
+    [Fact]
     public async Task Delayed_jobs_beyond_the_limit_neither_hide_a_backlog_nor_count_as_one()
     {
         GroupAdmin brief = new(Alice, "mill", new() { ReadBytesMax = 1 });

@@ -31,6 +31,7 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
         {
             { SinceMs: { } since } => StreamsOf(topic).Select(log => Since(log, since)),
             { LastRanges: { } ranges } => Last([.. StreamsOf(topic)], ranges),
+            { IsForAges: true } => AgesOf(topic, query.Cursors),
             _ => FromCursors(topic, query, deadline),
         };
         return streams.Chunk(FrameLimits.ListingEntriesMax)
@@ -81,6 +82,9 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
 
     private static StreamFigures Empty(StreamLog log, StoredHistory history) =>
         new(log.Header.Id, log.Header.Publisher, history.End, history.End, 0, 0, 0, IsEstimate: false);
+
+    private static Dictionary<StreamId, Sequence> StartsOf(IReadOnlyList<Slot> cursors) =>
+        cursors.DistinctBy(cursor => cursor.Stream).ToDictionary(cursor => cursor.Stream, cursor => cursor.Sequence);
 
     private static Sequence Max(Sequence left, Sequence right) => left > right ? left : right;
 
@@ -138,10 +142,19 @@ internal sealed class Catalog(BatchStore store, StorageClock clock)
 
     private bool IsWithin(long storedAt, long sinceMs) => clock.LeastAgeOf(storedAt) - SlackMs <= sinceMs;
 
+    private IEnumerable<StreamFigures> AgesOf(Topic topic, IReadOnlyList<Slot> slots)
+    {
+        Dictionary<StreamId, Sequence> starts = StartsOf(slots);
+        foreach (StreamLog log in StreamsOf(topic).Where(log => starts.ContainsKey(log.Header.Id)))
+        {
+            StoredHistory history = new(log);
+            yield return Aged(log, history, Min(starts[log.Header.Id], history.End));
+        }
+    }
+
     private IEnumerable<StreamFigures> FromCursors(Topic topic, QueryFrame query, long deadline)
     {
-        Dictionary<StreamId, Sequence> starts = query.Cursors.DistinctBy(cursor => cursor.Stream)
-            .ToDictionary(cursor => cursor.Stream, cursor => cursor.Sequence);
+        Dictionary<StreamId, Sequence> starts = StartsOf(query.Cursors);
         foreach (StreamLog log in StreamsOf(topic))
         {
             StoredHistory history = new(log);

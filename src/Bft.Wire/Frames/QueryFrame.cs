@@ -23,6 +23,9 @@ internal sealed record QueryFrame : IListRequest
     /// <summary>The slots at which these streams start. Other streams start at their floors.</summary>
     public IReadOnlyList<Slot> Cursors { get; init; } = [];
 
+    /// <summary>Asks only when the cursors' slots were stored, also if retention has deleted their messages.</summary>
+    public bool IsForAges { get; init; }
+
     /// <summary>Starts each stream at the first slot that was stored at most this many milliseconds ago.</summary>
     /// <remarks>A page of topics has only those with such a slot.</remarks>
     public long? SinceMs { get; init; }
@@ -80,12 +83,15 @@ internal sealed record QueryFrame : IListRequest
         {
             writer.PresentNumber(11, generation);
         }
+
+        writer.Flag(12, IsForAges);
     }
 
     internal static QueryFrame? Read(in ReadOnlySequence<byte> bytes)
     {
         ReadOnlySequence<byte> topic = default, prefix = default, after = default, nonce = default, stream = default, consumer = default;
         int limit = 0;
+        bool isForAges = false;
         ulong? since = null, ranges = null, generation = null;
         FieldReader reader = new(bytes);
         while (reader.Next())
@@ -93,7 +99,7 @@ internal sealed record QueryFrame : IListRequest
             _ = reader.Bytes(1, ref topic) || reader.Bytes(2, ref prefix) || reader.Bytes(3, ref after)
                 || reader.Number(4, ref limit) || reader.Number(6, ref since) || reader.Number(7, ref ranges)
                 || reader.Bytes(8, ref nonce) || reader.Bytes(9, ref stream)
-                || reader.Bytes(10, ref consumer) || reader.Number(11, ref generation);
+                || reader.Bytes(10, ref consumer) || reader.Number(11, ref generation) || reader.Flag(12, ref isForAges);
         }
 
         Topic name = default, consumerName = default;
@@ -117,6 +123,7 @@ internal sealed record QueryFrame : IListRequest
                     HeadStream = headStream is { } id ? new StreamId(id) : null,
                     Consumer = consumer.IsEmpty ? null : consumerName.Name,
                     DoneGeneration = generation,
+                    IsForAges = isForAges,
                 }
                 : null;
     }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.IO.Pipelines;
 using System.Security.Cryptography;
 using Bft.Client;
@@ -43,6 +44,8 @@ public sealed class UntilDoneTests : DirectoryTest
         await PublishAsync(ann, "dead");
         await PublishAsync(ann, "next month", new() { DeliverAfter = TimeSpan.FromDays(30) });
         await PublishAsync(ann, "open");
+        await ann.Client.UntilStoredAsync(Jobs, batches: 3, Limit);
+        Stopwatch sinceStored = Stopwatch.StartNew();
         await ann.PublishLargeAsync(Jobs, new MemoryStream(RandomNumberGenerator.GetBytes(5_000_000)), cancellationToken: Limit);
         await using (Consumer first = await ann.OpenConsumerAsync(Jobs, Mill with { AckWait = Timeout.InfiniteTimeSpan }))
         {
@@ -61,6 +64,14 @@ public sealed class UntilDoneTests : DirectoryTest
         MessageBus ben = Start("ben");
         GroupAdmin mill = new(ben, "mill");
         Assert.Equal(3, (await ben.GetGroupLagAsync(Jobs, "mill", Limit))!.Sum(stream => stream.Messages));
+
+        // The witnesses' times are good to a second.
+        DateTimeOffset asked = DateTimeOffset.UtcNow;
+        TimeSpan leastAge = sinceStored.Elapsed - TimeSpan.FromSeconds(1);
+        GroupTopicStatus parked = (await mill.GetStatusAsync(Jobs, Limit)).Topics[0];
+        Assert.InRange(parked.WaitingSince!.Value, asked.AddMinutes(-3), DateTimeOffset.UtcNow - leastAge);
+        Assert.InRange(parked.Oldest!.Value, asked.AddMinutes(-3), DateTimeOffset.UtcNow - leastAge);
+
         Assert.Equal(0, (await mill.PlanResetToTimeAsync(Jobs, DateTimeOffset.UtcNow.AddHours(-1), Limit)).Skipped);
         await using Consumer second = await ben.OpenConsumerAsync(Jobs, Mill);
         await (await TakeAsync(second, "open")).AckAsync(Limit);

@@ -32,6 +32,27 @@ internal sealed class HistoryQueries(IHistoryHost host)
         return [.. streams.Select(stream => InfoOf(stream, from.PositionOf(stream.Stream)))];
     }
 
+    /// <summary>Returns when one slot of each of some streams was stored, even if retention has deleted its messages.</summary>
+    public async Task<Dictionary<StreamId, DateTimeOffset>> FindStoredTimesAsync(
+        Topic topic, IEnumerable<Slot> slots, CancellationToken cancellationToken)
+    {
+        Dictionary<StreamId, DateTimeOffset> times = [];
+        foreach (Slot[] part in slots.Chunk(FrameLimits.CursorsMax))
+        {
+            QueryFrame query = new() { Topic = topic, Cursors = part, IsForAges = true };
+            Listings listings = await host.ListAsync(query, cancellationToken).ConfigureAwait(false);
+            ILookup<StreamId, StreamFigures> listed = listings.MergeStreams().ToLookup(stream => stream.Stream);
+            foreach (Slot slot in part)
+            {
+                // The witnesses do not list a batch yet that was certified a moment ago.
+                long ageMs = listed[slot.Stream].Where(stream => slot.Sequence < stream.End).Select(stream => stream.FirstAge).FirstOrDefault();
+                times[slot.Stream] = ListingMerge.TimeOf(ageMs, host.UtcNow);
+            }
+        }
+
+        return times;
+    }
+
     /// <exception cref="EndNotReachedException">The topic goes on, and too few witnesses take its last batches.</exception>
     public async Task<TopicEnd> FindEndAsync(Topic topic, SubscriptionOptions reader, CancellationToken cancellationToken)
     {

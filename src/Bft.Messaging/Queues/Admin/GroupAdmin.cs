@@ -234,8 +234,8 @@ public sealed class GroupAdmin
             Delayed = Math.Min(times.Delayed, backlog.Open - running),
             Oldest = backlog.Streams.Min(stream => stream.Oldest),
             IsExact = backlog.IsExact,
-            Failing = times.FindFailing(backlog),
-            WaitingSince = await times.FindLongestWaitAsync(counter, backlog, cancellationToken).ConfigureAwait(false),
+            Failing = [.. times.Failing],
+            WaitingSince = backlog.Open > 0 ? await times.FindLongestWaitAsync(Client, jobs, cancellationToken).ConfigureAwait(false) : null,
         };
     }
 }

@@ -42,7 +42,7 @@ internal sealed class OpenJobCounter(MessageBus bus, Topic topic, string? group,
         UnfinishedReader reader = new(bus.Client, topic, kept, progress);
         DateTimeOffset now = bus.Now;
         List<JobRange> parked = [];
-        bool hasUnreadCopies = false;
+        List<JobRange> unread = [];
         if (mayRead)
         {
             await ReadParkedAsync(progress, CountCopy, cancellationToken).ConfigureAwait(false);
@@ -50,13 +50,13 @@ internal sealed class OpenJobCounter(MessageBus bus, Topic topic, string? group,
         }
         else
         {
-            hasUnreadCopies = EstimateParked(streams, progress);
+            unread = EstimateParked(streams, progress);
         }
 
-        (StreamId Stream, JobRange[] Ranges)[] unread = [.. reader.Unread];
-        await CountUnreadAsync(streams, unread, cancellationToken).ConfigureAwait(false);
+        await CountUnreadAsync(streams, reader, cancellationToken).ConfigureAwait(false);
+        unread.AddRange(reader.Unread.SelectMany(stream => stream.Ranges));
         StreamInfo[] open = await ListOpenAsync(streams.Values, cancellationToken).ConfigureAwait(false);
-        return new OpenJobCount(open, parked, unread, IsExact: reader.IsAtEnd && !hasUnreadCopies);
+        return new OpenJobCount(open, parked, unread);
 
         void CountCopy(Delivery job)
         {
@@ -82,7 +82,7 @@ internal sealed class OpenJobCounter(MessageBus bus, Topic topic, string? group,
     }
 
     /// <summary>Returns each stream as the witnesses list it: those that are named from a batch on, and the others whole.</summary>
-    public Task<IReadOnlyList<StreamInfo>> ListAsync(
+    private Task<IReadOnlyList<StreamInfo>> ListAsync(
         IEnumerable<(StreamId Stream, ulong First)> starts, CancellationToken cancellationToken)
     {
         Cursor from = new(topic);
@@ -121,9 +121,10 @@ internal sealed class OpenJobCounter(MessageBus bus, Topic topic, string? group,
         }
     }
 
-    /// <summary>U4: counts each range below the floor that the leader has left open as one job, and returns whether there is one.</summary>
-    private bool EstimateParked(Dictionary<StreamKey, Tally> streams, TopicProgress progress)
+    /// <summary>U4: counts each range below the floor that the leader has left open as one job, and returns those ranges.</summary>
+    private List<JobRange> EstimateParked(Dictionary<StreamKey, Tally> streams, TopicProgress progress)
     {
+        List<JobRange> ranges = [];
         foreach ((StreamKey key, Tally stream) in streams)
         {
             Offset end = new(Math.Min(Watermark?.BatchIn(key) ?? 0, stream.Kept.Start.Value), 0);
@@ -131,18 +132,18 @@ internal sealed class OpenJobCounter(MessageBus bus, Topic topic, string? group,
             {
                 stream.Add(1, range.From.Sequence);
                 stream.IsEstimate = true;
+                ranges.Add(range);
             }
         }
 
-        return streams.Values.Any(stream => stream.IsEstimate);
+        return ranges;
     }
 
     /// <summary>The witnesses count the longest ranges. For the others, the stream's average batch must do.</summary>
-    private async Task CountUnreadAsync(
-        Dictionary<StreamKey, Tally> streams, (StreamId Stream, JobRange[] Ranges)[] unread, CancellationToken cancellationToken)
+    private async Task CountUnreadAsync(Dictionary<StreamKey, Tally> streams, UnfinishedReader reader, CancellationToken cancellationToken)
     {
         List<(int Round, StreamId Stream, JobRange Range)> asked = [];
-        foreach ((StreamId stream, JobRange[] ranges) in unread)
+        foreach ((StreamId stream, JobRange[] ranges) in reader.Unread)
         {
             JobRange[] longestFirst = [.. ranges.OrderByDescending(BatchesIn)];
             int askedCount = Math.Min(RangesAskedMax, ranges.Count(range => BatchesIn(range) > 0));
@@ -166,17 +167,16 @@ internal sealed class OpenJobCounter(MessageBus bus, Topic topic, string? group,
 
     private async Task<StreamInfo[]> ListOpenAsync(IReadOnlyCollection<Tally> streams, CancellationToken cancellationToken)
     {
-        IReadOnlyList<StreamInfo> ahead = streams.Any(stream => stream.Open > 0)
-            ? await ListAsync(streams.Select(stream => (stream.Kept.Stream, stream.First)), cancellationToken).ConfigureAwait(false)
-            : [];
-        Dictionary<StreamId, DateTimeOffset?> oldest = ahead.ToDictionary(stream => stream.Stream, stream => stream.Oldest);
+        IEnumerable<Slot> firsts = streams.Where(stream => stream.Open > 0).Select(stream => new Slot(stream.Kept.Stream, new(stream.First)));
+        Dictionary<StreamId, DateTimeOffset> stored = await bus.Client.History.FindStoredTimesAsync(topic, firsts, cancellationToken)
+            .ConfigureAwait(false);
         return
         [
             .. streams.Select(stream => stream.Kept with
             {
                 Start = new Sequence(stream.First),
                 Messages = stream.Open,
-                Oldest = stream.Open > 0 ? oldest.GetValueOrDefault(stream.Kept.Stream) : null,
+                Oldest = stream.Open > 0 ? stored[stream.Kept.Stream] : null,
                 IsEstimate = stream.IsEstimate,
             }),
         ];

@@ -38,8 +38,8 @@ internal readonly record struct Mark(int Count, int Version, ulong Holder, long 
     public bool HasBegun => Count > 0 || Holder != 0 || Origin is not null;
 
     public bool IsNewerThan(Mark other) =>
-        (Term, Count, Version, Holder, DueMs, (byte)Suspicion).CompareTo(
-            (other.Term, other.Count, other.Version, other.Holder, other.DueMs, (byte)other.Suspicion)) > 0;
+        (Term, Count, Version, Holder, DueMs, (byte)Suspicion, Origin?.RetriedMs).CompareTo(
+            (other.Term, other.Count, other.Version, other.Holder, other.DueMs, (byte)other.Suspicion, other.Origin?.RetriedMs)) > 0;
 
     /// <summary>Returns the mark that gives the next delivery to a member, or with 0 to nobody.</summary>
     public Mark HeldBy(ulong holder, bool isAlone = false) => this with

@@ -108,6 +108,8 @@ internal sealed class TopicProgress
     /// <summary>Returns the parts of a range that no handler has completed, whether they are open or finished.</summary>
     public IEnumerable<JobRange> UnhandledIn(JobRange range) => OpenIn(range).Concat(_unhandled.In(range));
 
+    public IEnumerable<JobId> MarkedIn(JobRange range) => _marks.In(range);
+
     public Mark? MarkOf(JobId id) => _marks.TryGet(id, out Mark mark) ? mark : null;
 
     public void Finish(JobRange range)
