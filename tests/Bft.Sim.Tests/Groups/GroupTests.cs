@@ -24,6 +24,8 @@ public sealed class GroupTests
     [InlineData(1010)]
     [InlineData(2168)]
     [InlineData(1316873)]
+    [InlineData(3694180)]
+    [InlineData(19263975)]
     [InlineData(24052106)]
     [InlineData(25656576)]
     [InlineData(28493037)]

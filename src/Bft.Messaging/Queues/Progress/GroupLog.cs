@@ -160,6 +160,12 @@ internal sealed class GroupLog
         }
     }
 
+    /// <summary>Tells whether the next message continues a deleted record. Only a snapshot that covers its end has what that says.</summary>
+    public bool LacksBeginningOf(GroupMessage message) =>
+        _floors.TryGetValue(message.Stream, out ulong floor) && message.Sequence <= floor
+        && RecordCodec.TryParsePart(message.Payload) is { Number: > 0 } part
+        && !_assembler.Continues(message.Stream, message.Sequence, part);
+
     public LogEntry OnMessage(GroupMessage message)
     {
         // A member that crashes may never finish its record, so snapshots must cover the beginning too.
@@ -222,10 +228,8 @@ internal sealed class GroupLog
                 : new LogEntry(IsMalformed: true);
         }
 
-        if (part.Number > 0 && _floors.TryGetValue(message.Stream, out ulong floor) && message.Sequence <= floor
-            && !_assembler.Continues(message.Stream, message.Sequence, part))
+        if (LacksBeginningOf(message))
         {
-            // The record's beginning is deleted, so only a snapshot that covers its end has what it says.
             OnGap(message.Stream, message.Sequence + 1);
         }
 

@@ -223,6 +223,12 @@ internal sealed class Leader : IProgressListener
     /// <param name="isLive">False for what the topic held when this leader started.</param>
     public bool OnMessage(GroupMessage message, bool isLive)
     {
+        if (_log.LacksBeginningOf(message))
+        {
+            // A crashed member's journal can send the rest of a record long after its beginning.
+            OnLoss(wereUnread: true);
+        }
+
         LogEntry entry = _log.OnMessage(message);
         _hasRecord = _hasRecord || IsAboutOwnTopic(message, entry);
         _replaced.OnMessage(message, entry);
