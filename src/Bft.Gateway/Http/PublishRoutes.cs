@@ -60,7 +60,10 @@ internal sealed class PublishRoutes(BftClient client, TopicWriter writer, OwnPos
         await http.AnswerAsync(new PublishedManyAnswer(topic.Name, answers.Count, answers), AnswerJson.Default.PublishedManyAnswer);
 
         Problem NoPositions(Exception error) =>
-            new(504, "All messages are certified, but some have no position yet. Do not repeat them.", error) { Accepted = certified.Count };
+            new(504, "All messages are certified, but some have no position yet. Do not repeat them.", error)
+            {
+                Accepted = certified.Count,
+            };
     }
 
     private async Task<PublishedMessage> CertifyAsync(Publication publication, bool wantsReceipt, CancellationToken cancellationToken)

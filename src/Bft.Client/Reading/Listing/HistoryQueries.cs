@@ -45,8 +45,8 @@ internal sealed class HistoryQueries(IHistoryHost host)
             foreach (Slot slot in part)
             {
                 // The witnesses do not list a batch yet that was certified a moment ago.
-                long ageMs = listed[slot.Stream].Where(stream => slot.Sequence < stream.End).Select(stream => stream.FirstAge).FirstOrDefault();
-                times[slot.Stream] = ListingMerge.TimeOf(ageMs, host.UtcNow);
+                IEnumerable<long> ages = listed[slot.Stream].Where(stream => slot.Sequence < stream.End).Select(stream => stream.FirstAge);
+                times[slot.Stream] = ListingMerge.TimeOf(ages.FirstOrDefault(), host.UtcNow);
             }
         }
 

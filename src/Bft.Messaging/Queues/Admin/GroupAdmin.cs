@@ -224,6 +224,7 @@ public sealed class GroupAdmin
         OpenJobCounter counter = new(_bus, jobs, history.Group, _options.ReadBytesMax) { Watermark = watermark, OnJob = times.OnJob };
         OpenJobCount backlog = await counter.CountAsync(progress, cancellationToken).ConfigureAwait(false);
         times.OnCounted(backlog);
+        DateTimeOffset? waitingSince = await times.FindLongestWaitAsync(Client, jobs, cancellationToken).ConfigureAwait(false);
 
         // A mark outlives a job that retention has deleted, until a member notices.
         long running = Math.Min(backlog.Open, held);
@@ -235,7 +236,7 @@ public sealed class GroupAdmin
             Oldest = backlog.Streams.Min(stream => stream.Oldest),
             IsExact = backlog.IsExact,
             Failing = [.. times.Failing],
-            WaitingSince = backlog.Open > 0 ? await times.FindLongestWaitAsync(Client, jobs, cancellationToken).ConfigureAwait(false) : null,
+            WaitingSince = backlog.Open > 0 ? waitingSince : null,
         };
     }
 }

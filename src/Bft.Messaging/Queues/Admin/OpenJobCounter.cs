@@ -167,7 +167,8 @@ internal sealed class OpenJobCounter(MessageBus bus, Topic topic, string? group,
 
     private async Task<StreamInfo[]> ListOpenAsync(IReadOnlyCollection<Tally> streams, CancellationToken cancellationToken)
     {
-        IEnumerable<Slot> firsts = streams.Where(stream => stream.Open > 0).Select(stream => new Slot(stream.Kept.Stream, new(stream.First)));
+        IEnumerable<Slot> firsts = streams.Where(stream => stream.Open > 0)
+            .Select(stream => new Slot(stream.Kept.Stream, new(stream.First)));
         Dictionary<StreamId, DateTimeOffset> stored = await bus.Client.History.FindStoredTimesAsync(topic, firsts, cancellationToken)
             .ConfigureAwait(false);
         return

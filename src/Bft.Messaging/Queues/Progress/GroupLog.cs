@@ -160,7 +160,7 @@ internal sealed class GroupLog
         }
     }
 
-    /// <summary>Tells whether the next message continues a deleted record. Only a snapshot that covers its end has what that says.</summary>
+    /// <summary>Tells whether the next message continues a record whose beginning is deleted, which is a gap too.</summary>
     public bool LacksBeginningOf(GroupMessage message) =>
         _floors.TryGetValue(message.Stream, out ulong floor) && message.Sequence <= floor
         && RecordCodec.TryParsePart(message.Payload) is { Number: > 0 } part
