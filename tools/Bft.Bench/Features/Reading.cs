@@ -13,7 +13,11 @@ internal static class Reading
     public static Feature Plain { get; } = new(
         "reading", new Use("library", LibraryAsync), new Use("command", CommandAsync), new Use("HTTP", EventsAsync), new Use("MQTT", MqttAsync));
 
-    public static Feature Tables { get; } = new("tables", new Use("library", LibraryTableAsync), new Use("command", CommandTableAsync));
+    public static Feature Tables { get; } = new("tables", new Use("library", LibraryTableAsync), new Use("command", CommandTableAsync))
+    {
+        // A table keeps 64 MiB of one publisher, and a small value takes about 400 bytes of that.
+        CountMax = 64_000,
+    };
 
     private static async Task<Func<Task>> LibraryAsync(Stage stage, Messages messages)
     {
