@@ -5,7 +5,6 @@ using Bft.Configuration;
 using Bft.Crypto;
 using Bft.Gateway.Tests.Amqp;
 using Bft.Messaging;
-using Bft.Protocol.Model;
 using Bft.Storage;
 using static Bft.Gateway.Tests.TestMessages;
 

@@ -1,5 +1,4 @@
 using Bft.Client;
-using Bft.Protocol.Model;
 
 namespace Bft.Messaging;
 
